@@ -24,14 +24,18 @@ class OrdinaryStory:
         sums = "WITH (VALUE_FORMAT='AVRO') AS SELECT shop, SUM(n) AS n, SUM(price) AS price FROM sales GROUP BY shop"
         sale = f"INSERT INTO sales VALUES ('a', {LARGE}, 90)"
         self.site.sql(f"""CREATE STREAM sales (shop STRING, n INT, price DECIMAL(2, 0)) WITH ({JSON}); {sale};
-            CREATE TABLE wide {sums}; SET 'sum.type'='argument'; CREATE TABLE narrow {sums}""")
-        self.site.until_rows("SELECT n FROM narrow", [(LARGE,)])
+            CREATE TABLE wide {sums}; SET 'sum.type'='argument'; CREATE TABLE narrow {sums}; CREATE TABLE reader AS SELECT * FROM narrow""")
+        self.site.until_rows("SELECT n FROM reader", [(LARGE,)])
         self.site.sql(f"INSERT INTO sales (n) VALUES (1); {sale}")
         self.site.until_state("FAILED", "NARROW")
         contains(self.site.queries()["NARROW"]["NOTE"], "SET 'sum.type'='wide'")
         self.site.sql(f"SET 'sum.type'='wide'; CREATE OR REPLACE TABLE narrow {sums}")
         for result in "wide", "narrow":
             self.site.until_rows(f"SELECT n, price FROM {result}", [(2 * LARGE, 180)])
+        self.site.until_state("FAILED", "READER")
+        contains(self.site.queries()["READER"]["NOTE"], "NARROW has wider columns than the query reads")
+        self.site.sql("DROP TABLE reader DELETE TOPIC; CREATE TABLE reader AS SELECT * FROM narrow")
+        self.site.until_rows("SELECT n, price FROM reader", [(2 * LARGE, 180)])
 
     def null_group(self) -> None:
         until("the row is counted", lambda: "1 that were late or had no key" in (self.site.queries()["WIDE"]["NOTE"] or ""), self.site.queries)

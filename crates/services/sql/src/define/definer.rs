@@ -244,6 +244,7 @@ impl Definer<'_> {
         let plan = plan(select, sources.clone(), &self.catalog.types(), Purpose::Stored, self.settings)?;
         let options = RelationOptions::new(&create.properties)?;
         let mut target = derived(create, &plan, options, self.settings)?;
+        self.limit_digits(select, &mut target);
         let span = create.name.span;
         let is_new = self.catalog.exact(&target.name)?.is_none() && options.find("KAFKA_TOPIC").is_none();
         if is_new && self.topics.has_records(&target.topic)? {

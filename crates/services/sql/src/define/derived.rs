@@ -7,13 +7,10 @@ use crate::expression::Operator;
 use crate::formats::{PartEncoding, PartLayout, RecordFormat};
 use crate::plan::{OutputColumn, QueryPlan};
 use crate::settings::{QuerySettings, SUM_TYPE, TOPIC_PREFIX};
-use crate::stored::StoredQuery;
+use crate::stored::{SUM_PRECISION, StoredQuery};
 use crate::syntax::tree::{CreateRelation, RelationKind, Select};
 use crate::types::SqlType;
 use ottla_client::data::Part;
-
-/// The digits of a wide sum. Iceberg and most databases take no more.
-const SUM_PRECISION: u32 = 38;
 
 pub(super) fn derived(
     create: &CreateRelation,
@@ -81,7 +78,8 @@ pub(super) fn widen_sums(query: &mut StoredQuery) -> Checked<()> {
     let wide = value_columns(&query.unfitted_plan()?, &query.settings);
     let before = query.target.value.clone();
     let PartLayout { columns, encoding } = &mut query.target.value;
-    for (own, wide) in columns.iter_mut().zip(wide).filter(|(own, wide)| **own != *wide && is_kept(own, wide)) {
+    let pairs = columns.iter_mut().zip(wide).filter(|(_, (_, wide))| !exceeds_wide_sum(wide));
+    for (own, wide) in pairs.filter(|(own, wide)| **own != *wide && is_kept(own, wide)) {
         *own = wide;
         encoding.schema_id = None;
     }
@@ -89,6 +87,10 @@ pub(super) fn widen_sums(query: &mut StoredQuery) -> Checked<()> {
         return Err(SqlError::new("OR REPLACE cannot widen a column of the format KAFKA; DROP it, and create it anew"));
     }
     query.plan().map(drop)
+}
+
+pub(super) fn exceeds_wide_sum(of: &SqlType) -> bool {
+    matches!(of, SqlType::Decimal { precision, .. } if *precision > SUM_PRECISION)
 }
 
 /// Returns whether a new column holds the values of an old one.

@@ -47,14 +47,9 @@ fn warn_of_having(Definition { entry, replaced, .. }: &Definition, out: &mut dyn
     }
 }
 
-/// A query keeps the columns that its sources had at its creation.
 pub(super) fn narrow_reader_warnings(definition: &Definition, catalog: &SqlCatalog) -> Vec<String> {
     let Some(result) = definition.entry.query.as_ref().map(|query| &query.target) else { return Vec::new() };
-    let is_narrow = |source: &Relation| {
-        source.name == result.name
-            && source.value.columns.iter().zip(&result.value.columns).any(|(old, new)| old != new)
-    };
-    let readers = catalog.queries().filter(|(_, reader)| reader.sources.iter().any(is_narrow));
+    let readers = catalog.queries().filter(|(_, reader)| reader.reads_narrowed(result));
     Vec::from_iter(readers.map(|(_, reader)| {
         format!(
             "{} reads {} with narrower columns, and fails on a value that they cannot hold. DROP that reader, and create it anew.",

@@ -24,4 +24,4 @@ pub(crate) use gaps::{TableHistories, unknown_gaps};
 pub(crate) use indexer::INDEXING_TASK;
 pub(crate) use keys::{KeyLocation, TableKeys};
 pub use query::CONNECTOR_CLASS;
-pub(crate) use query::{NEWEST_VERSION, STATEMENTS, StoredQuery, group_of};
+pub(crate) use query::{NEWEST_VERSION, STATEMENTS, SUM_PRECISION, StoredQuery, group_of};

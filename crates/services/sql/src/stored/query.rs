@@ -32,6 +32,9 @@ pub(crate) const STATEMENTS: &str = "sql.statements";
 pub(super) const INPUT_DELAY: &str = "sql.input.delay.ms";
 pub(super) const HAVING_REPLACED: &str = "sql.having.replaced";
 
+/// The digits of a wide sum. Iceberg and most databases take no more.
+pub(crate) const SUM_PRECISION: u32 = 38;
+
 /// The settings that the worker reads itself, so that an operator can also change them in Connect.
 const OF_WORKER: [&ottla_connector::Setting; 3] = [&settings::TOLERANCE, &settings::DEAD_LETTERS, &settings::TASKS];
 
@@ -189,7 +192,12 @@ impl StoredQuery {
             let at = position(|own, other| own == other).or_else(|| position(str::eq_ignore_ascii_case));
             let mut output = outputs.remove(at.ok_or_else(|| misfit(format!("it has no column {column}")))?);
             let is_literal = output.value.columns().is_empty() && output.value.of.digits().and(of.digits()).is_some();
-            if !output.value.of.widens_to(of) && !is_literal {
+            // Arithmetic on a wide sum has more digits than its column, so each value is checked.
+            let is_limited = matches!(
+                (&output.value.of, of),
+                (SqlType::Decimal { .. }, SqlType::Decimal { precision: SUM_PRECISION.., .. })
+            );
+            if !output.value.of.widens_to(of) && !is_literal && !is_limited {
                 return Err(misfit(format!("its column {column} is {} instead of {of}", output.value.of)));
             }
             output.value = output.value.cast_to(of);

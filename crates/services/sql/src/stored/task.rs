@@ -113,15 +113,16 @@ impl QueryApplication {
             )));
         let streams = self.streams(task, topology, &signals).set("ottla.state.memory.bytes", observer.memory_bytes());
         let streams = self.with_time(streams, catalog, &schemas)?;
-        let fault = |error| fault(error, &task.group, &self.query.failure_remedy());
-        let instance = QueryInstance::start(streams).await?.map_err(fault)?;
+        let fault =
+            |error, catalog: &CatalogFollower| fault(error, &task.group, &self.query.failure_remedy(&catalog.chains()));
+        let instance = QueryInstance::start(streams).await?.map_err(|error| fault(error, catalog))?;
         let next = tokio::select! {
             biased;
             () = observer.stopping() => ControlFlow::Break(()),
             () = self.report(instance.running(), &signals, observer) => ControlFlow::Break(()),
             () = Box::pin(catalog.until_changed(&self.query)) => ControlFlow::Continue(()),
         };
-        instance.stop().await?.map_err(fault).map(|()| next)
+        instance.stop().await?.map_err(|error| fault(error, catalog)).map(|()| next)
     }
 
     fn schemas(&self, task: &ApplicationTask) -> Done<Arc<dyn SchemaStore>> {

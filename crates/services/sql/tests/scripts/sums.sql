@@ -23,3 +23,9 @@ ASSERT VALUES titled (title) VALUES ('silver');
 --@expected.message: TOTAL
 CREATE TABLE cut AS SELECT shop, LPAD('', total % 3, '*') AS bar FROM totals;
 INSERT INTO sales VALUES ('a', 2000000000, 1), ('a', 2000000000, 1);
+
+--@test: arithmetic on a wide sum takes a total that has outgrown its argument
+CREATE TABLE taxed AS SELECT shop, revenue * 1.19 AS gross, revenue / (revenue * 3.0) AS third FROM totals;
+INSERT INTO sales VALUES ('a', 1, 90), ('a', 1, 90);
+ASSERT VALUES taxed (gross, third) VALUES (107.10, 0.333333);
+ASSERT VALUES taxed (gross, third) VALUES (214.20, 0.333333);

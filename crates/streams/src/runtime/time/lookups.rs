@@ -195,8 +195,9 @@ mod tests {
         let later_rounds = [vec!["table".into()], vec!["moved".into()]].into();
         let mut pending = PendingEnds { later_rounds, ..PendingEnds::default() };
         let unread = [[0..5, 0..0], [4..8, 4..4], [5..9, 4..5], [6..9, 5..6]];
-        let are_over = unread
-            .map(|[table, moved]| pending.advance(&sample_of([("app", "table", table), ("app", "moved", moved)]), "app"));
+        let are_over = unread.map(|[table, moved]| {
+            pending.advance(&sample_of([("app", "table", table), ("app", "moved", moved)]), "app")
+        });
         assert_eq!(are_over, [false, false, false, true]);
     }
 }

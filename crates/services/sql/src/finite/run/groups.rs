@@ -156,7 +156,11 @@ impl<'a> AggregateColumn<'a> {
                 .collect();
             rows.sort_by(|left, right| compare_sorted(left, right, order));
             for row in rows {
-                self.aggregator.add(self.site, &mut state, (self.aggregator.of_row)(self.site, &row[order.len()..], &Value::Null));
+                self.aggregator.add(
+                    self.site,
+                    &mut state,
+                    (self.aggregator.of_row)(self.site, &row[order.len()..], &Value::Null),
+                );
             }
         }
         (self.aggregator.result)(self.site, &state)
