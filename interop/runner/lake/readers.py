@@ -13,7 +13,7 @@ EXTENSIONS = ("avro", "httpfs", "iceberg")
 Row = dict[str, Any]
 
 
-def _extension(name: str) -> pathlib.Path:
+def duckdb_extension(name: str) -> pathlib.Path:
     module = cache.python_module(f"duckdb_extension_{name}", f"duckdb-extension-{name}=={DUCKDB}")
     return next(pathlib.Path(module.__path__[0]).rglob("*.duckdb_extension"))
 
@@ -21,7 +21,7 @@ def _extension(name: str) -> pathlib.Path:
 def duckdb_program(folder: pathlib.Path) -> pathlib.Path:
     """Returns a folder with the command `duckdb`, which has its extensions and fetches none."""
     program = pathlib.Path(cache.python_module("duckdb_cli", f"duckdb-cli=={DUCKDB}").__path__[0]) / "duckdb"
-    loads = " ".join(f"LOAD '{_extension(name)}';" for name in EXTENSIONS)
+    loads = " ".join(f"LOAD '{duckdb_extension(name)}';" for name in EXTENSIONS)
     folder.mkdir(parents=True)
     (folder / "duckdb").write_text(f'#!/bin/sh\nexec {program} -cmd "SET autoinstall_known_extensions=false; {loads}" "$@"\n')
     (folder / "duckdb").chmod(0o755)
@@ -44,7 +44,7 @@ class Readers:
         self.iceberg = _pyiceberg()
         self.duckdb = cache.python_module("duckdb", f"duckdb=={DUCKDB}").connect(config={"autoinstall_known_extensions": False, "threads": 1})
         for name in EXTENSIONS:
-            self.duckdb.sql(f"LOAD '{_extension(name)}'")
+            self.duckdb.sql(f"LOAD '{duckdb_extension(name)}'")
         self.duckdb.sql("SET enable_external_file_cache=false; SET TimeZone='UTC'")
         self.properties: dict[str, str] = {}
         if store:

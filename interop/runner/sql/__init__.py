@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 from .. import processes
 from ..tally import Tally
-from . import chains, distinct, errors, failover, judge, kills, order, ordinary, partners, query_files, state, stored, topics
+from . import chains, distinct, errors, failover, judge, kills, order, ordinary, partners, query_files, state, stored, topics, tpc
 
 Checks = dict[str, Callable[[], None]]
 
@@ -20,6 +20,8 @@ PARTS: dict[str, Callable[[pathlib.Path, argparse.Namespace], Checks]] = {
     "state": lambda folder, _options: state.checks(folder),
     "files": lambda _folder, _options: query_files.checks(),
     "duckdb": lambda folder, options: judge.checks(folder, range(options.seed, options.seed + options.rounds)),
+    "tpch": lambda folder, _options: tpc.checks(folder, "TPC-H"),
+    "tpcds": lambda folder, _options: tpc.checks(folder, "TPC-DS"),
     "stored": lambda folder, _options: stored.checks(folder),
     "kafka": lambda folder, options: judge.checks_with_kafka(folder, options.seed),
     "failover": lambda folder, _options: failover.checks(folder),
