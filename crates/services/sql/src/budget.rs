@@ -10,12 +10,27 @@ use std::sync::atomic::Ordering::Relaxed;
 const WORK_PER_LOOK: usize = 64 << 10;
 const WORK_PER_STEP: usize = 256;
 
+/// A query takes its memory from that of the process in multiples of this. The first one is free, so a small query always runs.
+const SHARE_BYTES: usize = 1 << 20;
+
+/// The bytes that all queries of the process have taken.
+static PROCESS_BYTES: AtomicUsize = AtomicUsize::new(0);
+
+#[derive(Clone, Copy)]
+pub(crate) struct MemoryLimits {
+    pub(crate) query_bytes: usize,
+    /// For all queries of the process together.
+    pub(crate) process_bytes: usize,
+}
+
 /// Returns why the query has to stop, if it has to.
-pub type StopCheck = std::sync::Arc<dyn Fn() -> Option<String> + Send + Sync>;
+pub(crate) type StopCheck = std::sync::Arc<dyn Fn() -> Option<String> + Send + Sync>;
 
 /// Only one thread uses it. The fields are atomic because the closures of a topology must be `Sync`.
 pub(crate) struct QueryBudget {
-    bytes_max: usize,
+    limits: MemoryLimits,
+    /// Its part of [`PROCESS_BYTES`], which it keeps to its end.
+    share: AtomicUsize,
     /// The bytes that operators keep.
     held: AtomicUsize,
     /// The bytes that expressions have produced for the present row.
@@ -34,8 +49,12 @@ fn add(counter: &AtomicUsize, bytes: usize) -> usize {
 
 impl QueryBudget {
     pub(crate) fn new(bytes_max: usize, stop: Option<StopCheck>) -> QueryBudget {
-        let [held, passing, work] = Default::default();
-        QueryBudget { bytes_max, held, passing, work, stop, exceeded: OnceLock::new() }
+        QueryBudget::within(MemoryLimits { query_bytes: bytes_max, process_bytes: usize::MAX }, stop)
+    }
+
+    pub(crate) fn within(limits: MemoryLimits, stop: Option<StopCheck>) -> QueryBudget {
+        let [share, held, passing, work] = Default::default();
+        QueryBudget { limits, share, held, passing, work, stop, exceeded: OnceLock::new() }
     }
 
     /// Charges bytes that stay until they are released.
@@ -63,18 +82,45 @@ impl QueryBudget {
 
     /// Checks that there is room for so many further bytes, and time to compute them.
     pub(crate) fn admit(&self, bytes: usize) -> Checked<()> {
-        if self.held.load(Relaxed).saturating_add(self.passing.load(Relaxed)).saturating_add(bytes) > self.bytes_max {
+        let needed = self.held.load(Relaxed).saturating_add(self.passing.load(Relaxed)).saturating_add(bytes);
+        if needed > self.limits.query_bytes {
             self.exceeded.get_or_init(|| SqlError::new(format!(
                 "the query needs more than {} bytes of memory ({}); narrow it, or store it with CREATE … AS, which keeps its state on disk",
-                self.bytes_max, MEMORY.name
+                self.limits.query_bytes, MEMORY.name
             )));
+        } else if needed > self.share.load(Relaxed) + SHARE_BYTES {
+            self.grow_share(needed / SHARE_BYTES * SHARE_BYTES - self.share.load(Relaxed));
         }
         if add(&self.work, WORK_PER_STEP.saturating_add(bytes)) >= WORK_PER_LOOK {
-            self.work.store(0, Relaxed);
-            if let Some(why) = self.stop.as_ref().and_then(|stop| stop()) {
-                self.exceeded.get_or_init(|| SqlError::new(why));
-            }
+            return self.check_stop();
         }
         self.exceeded.get().map_or(Ok(()), |error| Err(error.clone()))
+    }
+
+    /// Checks at once whether the query has to stop.
+    pub(crate) fn check_stop(&self) -> Checked<()> {
+        self.work.store(0, Relaxed);
+        if let Some(why) = self.stop.as_ref().and_then(|stop| stop()) {
+            self.exceeded.get_or_init(|| SqlError::new(why));
+        }
+        self.exceeded.get().map_or(Ok(()), |error| Err(error.clone()))
+    }
+
+    fn grow_share(&self, bytes: usize) {
+        let limit = self.limits.process_bytes;
+        if PROCESS_BYTES.try_update(Relaxed, Relaxed, |all| all.checked_add(bytes).filter(|all| *all <= limit)).is_ok()
+        {
+            add(&self.share, bytes);
+        } else {
+            self.exceeded.get_or_init(|| SqlError::new(format!(
+                "the queries of this server need more than {limit} bytes of memory together; try again later, or narrow this one"
+            )));
+        }
+    }
+}
+
+impl Drop for QueryBudget {
+    fn drop(&mut self) {
+        PROCESS_BYTES.fetch_sub(self.share.load(Relaxed), Relaxed);
     }
 }

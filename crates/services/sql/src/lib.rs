@@ -28,11 +28,13 @@ mod topology;
 mod types;
 
 pub use bare::{ResultColumn, ResultSink};
-pub use budget::StopCheck;
 pub use error::SqlError;
 pub use functions::{SUBJECTS, SqlFunction};
 pub use ottla_connector::Value;
-pub use session::{CATALOG_TOPIC, ConnectApi, QueryStatus, SqlEndpoints, SqlSession, TopicProtection};
+pub use session::{
+    CATALOG_TOPIC, ConnectApi, GateError, QueryDeadline, QueryGate, QueryStatus, QueryTimeout, SqlEndpoints,
+    SqlSession, TopicProtection,
+};
 pub use settings::SETTINGS;
 pub use stored::{CONNECTOR_CLASS, connector};
 pub use syntax::{Statement, is_complete, parse, parse_with};

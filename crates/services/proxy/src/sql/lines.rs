@@ -4,16 +4,13 @@ use crate::error::RestError;
 use ottla_client::Wait;
 use ottla_host::{Host, Monotonic};
 use ottla_search::sheet::csv;
-use ottla_sql::{ResultColumn, ResultSink, SqlType, StopCheck, Value};
-use parking_lot::Mutex;
+use ottla_sql::{QueryDeadline, ResultColumn, ResultSink, SqlType, Value};
 use serde_json::json;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// The time of a `SELECT` that ends, and of one that keeps running between two fetches.
-const TIME_MAX: Duration = Duration::from_secs(60);
 /// The time after which a query without news writes a line, which detects a client that has left.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 const PIECE_BYTES: usize = 64 << 10;
@@ -37,15 +34,12 @@ pub(super) struct ResultLines {
     format: LineFormat,
     pieces: mpsc::Sender<ResultPiece>,
     pub(super) is_following: bool,
-    /// A leaf lock.
-    deadline: Arc<Mutex<Monotonic>>,
+    deadline: Arc<QueryDeadline>,
     last_sent: Monotonic,
     columns: Vec<ResultColumn>,
     text: String,
     warnings: Vec<String>,
     rows: u64,
-    /// Whether the query was ended from here, so that its result is incomplete.
-    is_cut_short: bool,
 }
 
 impl LineFormat {
@@ -69,35 +63,29 @@ impl LineFormat {
     }
 }
 
-fn out_of_time() -> String {
-    format!("the query was stopped after {TIME_MAX:?}")
-}
-
 impl ResultLines {
-    pub(super) fn new(host: Host, format: LineFormat, pieces: mpsc::Sender<ResultPiece>) -> ResultLines {
+    pub(super) fn new(
+        host: Host,
+        format: LineFormat,
+        pieces: mpsc::Sender<ResultPiece>,
+        deadline: Arc<QueryDeadline>,
+    ) -> ResultLines {
         let now = host.clock.monotonic();
         ResultLines {
             host,
             format,
             pieces,
             is_following: false,
-            deadline: Mutex::new(now + TIME_MAX).into(),
+            deadline,
             last_sent: now,
             columns: Vec::new(),
             text: String::new(),
             warnings: Vec::new(),
             rows: 0,
-            is_cut_short: false,
         }
     }
 
-    pub(super) fn stop_check(&self) -> StopCheck {
-        let (host, deadline, pieces) = (self.host.clone(), self.deadline.clone(), self.pieces.clone());
-        Arc::new(move || (pieces.is_closed() || host.clock.monotonic() >= *deadline.lock()).then(out_of_time))
-    }
-
     pub(super) fn end(self, outcome: Result<(), RestError>) {
-        let outcome = outcome.and(if self.is_cut_short { Err(RestError::bad(out_of_time())) } else { Ok(()) });
         let last = match outcome {
             Ok(()) => {
                 ResultPiece::Last(self.text + &self.format.event("end", &json!({ "rows": self.rows })), self.warnings)
@@ -129,19 +117,16 @@ impl ResultLines {
     }
 
     fn send(&mut self) -> ControlFlow<()> {
-        self.is_cut_short |= self.pieces.send(ResultPiece::Part(std::mem::take(&mut self.text))).wait().is_err();
+        _ = self.pieces.send(ResultPiece::Part(std::mem::take(&mut self.text))).wait();
         self.last_sent = self.host.clock.monotonic();
         self.flow()
     }
 
-    fn flow(&mut self) -> ControlFlow<()> {
-        let now = self.host.clock.monotonic();
-        let mut deadline = self.deadline.lock();
+    fn flow(&self) -> ControlFlow<()> {
         if self.is_following {
-            *deadline = now + TIME_MAX;
+            self.deadline.renew();
         }
-        self.is_cut_short |= self.pieces.is_closed() || now >= *deadline;
-        if self.is_cut_short { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        if self.pieces.is_closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 }
 

@@ -4,16 +4,18 @@ use super::lines::{LineFormat, ResultLines, ResultPiece};
 use crate::error::{NO_LOGIN, RestError, TOO_MANY, UNAVAILABLE};
 use crate::request::{Answer, Call, Outcome};
 use ottla_host::Host;
-use ottla_net::http::{Method, Sink, StatusCode, response, streamed};
+use ottla_net::http::{Method, Sink, StatusCode, disconnected, response, streamed};
 use ottla_schema::client::RegistryClient;
-use ottla_sql::{ConnectApi, SqlEndpoints, SqlSession, Value, parse_with};
+use ottla_sql::{ConnectApi, GateError, QueryTimeout, SqlEndpoints, SqlSession, Value, parse_with};
 use serde_json::Value as Json;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-const MEMORY_MAX_BYTES: usize = 64 << 20;
+/// The time of a `SELECT` that ends, and of one that keeps running between two fetches.
+const TIMEOUT: QueryTimeout =
+    QueryTimeout { time_max: Duration::from_secs(60), advice: "The command ottla sql has no such limit." };
 /// The time for which a client that takes no rows keeps its thread.
 const STALL_MAX: Duration = Duration::from_secs(60);
 
@@ -31,20 +33,14 @@ pub(super) async fn select(call: &Call) -> Outcome {
     let parameters = parameters(fields.raw("parameters"))?;
     let format =
         if call.accepted().any(|media_type| media_type == "text/csv") { LineFormat::Csv } else { LineFormat::Json };
-    let mut session = session(call)?;
-    let busy = || RestError::new(TOO_MANY, "The proxy runs as many queries as it can. Try again later.");
-    let (lane, guard) = call.service.sql_lanes.take().ok_or_else(busy)?;
-    let (sender, mut pieces) = mpsc::channel(1);
-    let host = call.service.host.clone();
-    let mut lines = ResultLines::new(host.clone(), format, sender);
-    session.stop_when(lines.stop_check());
-    let work = move || {
-        let outcome = execute(session, &text, &parameters, &mut lines);
-        drop(guard);
-        lines.end(outcome);
+    let mut pieces = start(call, format, move |session, lines| execute(session, &text, &parameters, lines))?;
+    let first = tokio::select! {
+        biased;
+        first = pieces.recv() => first.ok_or(GateError::Stopping)?,
+        () = disconnected(&call.request) => return Err(GateError::Abandoned.into()),
     };
-    host.tasks.spawn("SQL query", host.tasks.offload(&lane, Box::new(work)));
-    let first = pieces.recv().await.ok_or_else(|| RestError::new(UNAVAILABLE, "The proxy is stopping."))?;
+    let host = call.service.host.clone();
+    let has_left = disconnected(&call.request);
     let logged_out = call.logged_out();
     Ok(Answer::Raw(match first {
         ResultPiece::Failure(_, error) => return Err(error),
@@ -59,6 +55,7 @@ pub(super) async fn select(call: &Call) -> Outcome {
                     Some(failure) => failure,
                     None => return Ok(()),
                 },
+                () = has_left => return Err(io::ErrorKind::ConnectionAborted.into()),
             };
             drop(pieces);
             let sent = host.within(STALL_MAX, sink.send(unsent + &format.failure(&error))).await;
@@ -66,6 +63,40 @@ pub(super) async fn select(call: &Call) -> Outcome {
             sent.filter(|()| format == LineFormat::Json).ok_or_else(|| io::Error::other(error.message))
         }),
     }))
+}
+
+/// Passes a query to the gate, and returns the pieces of its result. Dropping them cancels the query.
+fn start(
+    call: &Call,
+    format: LineFormat,
+    query: impl FnOnce(SqlSession, &mut ResultLines) -> Result<(), RestError> + Send + 'static,
+) -> Result<mpsc::Receiver<ResultPiece>, RestError> {
+    let session = session(call)?;
+    let service = call.service.clone();
+    let (sender, pieces) = mpsc::channel(1);
+    let running = async move {
+        let (host, own) = (service.host.clone(), sender.clone());
+        let work = move |session, deadline| {
+            let mut lines = ResultLines::new(host, format, own, deadline);
+            let outcome = query(session, &mut lines);
+            lines.end(outcome);
+        };
+        if let Err(refusal) = service.sql_gate.run(session, TIMEOUT, sender.closed(), work).await {
+            _ = sender.send(ResultPiece::Failure(String::new(), refusal.into())).await;
+        }
+    };
+    call.service.host.tasks.spawn("SQL query", Box::pin(running));
+    Ok(pieces)
+}
+
+impl From<GateError> for RestError {
+    fn from(error: GateError) -> RestError {
+        match error {
+            GateError::Busy => RestError::new(TOO_MANY, error),
+            GateError::Abandoned => RestError::bad(error),
+            GateError::Stopping => RestError::new(UNAVAILABLE, error),
+        }
+    }
 }
 
 /// Sends pieces up to the last one, or returns the failure with the lines before it.
@@ -142,6 +173,5 @@ fn session(call: &Call) -> Result<SqlSession, RestError> {
         connect: Box::new(NoWorkers),
         masks: None,
         protection: None,
-        memory_max_bytes: MEMORY_MAX_BYTES,
     }))
 }

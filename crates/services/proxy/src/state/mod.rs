@@ -6,7 +6,6 @@ mod instances;
 mod memory;
 mod producers;
 mod schemas;
-mod sql_lanes;
 mod styles;
 
 pub(crate) use instance::{Instance, Reading, Source};
@@ -14,7 +13,6 @@ pub(crate) use memory::{Memory, Room, UNIT_BYTES};
 pub(crate) use ottla_schema::client::Naming;
 pub(crate) use producers::{Outgoing, OutgoingHeaders, Sender};
 pub(crate) use schemas::Writer;
-pub(crate) use sql_lanes::SqlLanes;
 
 use super::error::RestError;
 use super::settings::RestConfig;
@@ -24,6 +22,7 @@ use ottla_net::http::header::HeaderValue;
 use ottla_schema::client::{RegistryClient, SchemaCache};
 use ottla_search::Searches;
 use ottla_search::display::Masks;
+use ottla_sql::QueryGate;
 use ottla_web::audit::Audit;
 use ottla_web::login::{LoginRequirement, Logins, StoredUsers, User};
 use ottla_web::{Parsers, has_authorizer};
@@ -38,6 +37,9 @@ use tokio::sync::OnceCell;
 
 /// Threads that parse schemas, check values and decode large ones.
 const PARSERS: usize = 2;
+/// Queries that run at once, and the time for which a further one waits.
+const QUERIES_MAX: usize = 8;
+const QUERY_WAIT_MAX: Duration = Duration::from_secs(3);
 /// Time after which a cluster without an authorizer is asked again whether it has one.
 const AUTHORIZER_AGE_MAX: Duration = Duration::from_secs(5);
 
@@ -56,7 +58,7 @@ pub(crate) struct Service {
     pub(crate) known_schemas: Schemas,
     pub(crate) parsers: Parsers,
     pub(crate) memory: Memory,
-    pub(crate) sql_lanes: SqlLanes,
+    pub(crate) sql_gate: QueryGate,
     anonymous: OnceCell<Arc<User>>,
     /// Whether the cluster has an authorizer, and when it was asked. A leaf lock.
     authorizer: Mutex<Option<(bool, Monotonic)>>,
@@ -79,7 +81,7 @@ impl Service {
             known_schemas: known_schemas(host, config)?,
             parsers: Parsers::new(host, PARSERS),
             memory: Memory::new(),
-            sql_lanes: SqlLanes::default(),
+            sql_gate: QueryGate::new("proxy-sql", QUERIES_MAX, QUERY_WAIT_MAX),
             anonymous: OnceCell::new(),
             authorizer: Mutex::default(),
         })

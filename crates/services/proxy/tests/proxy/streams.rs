@@ -311,3 +311,24 @@ async fn ninth_query_is_refused_until_a_client_leaves() {
     };
     tokio::time::timeout(WAIT_MAX, admitted).await.expect("the query of the client that has left ends");
 }
+
+#[tokio::test]
+async fn query_without_a_first_row_ends_when_its_client_leaves() {
+    let proxy = with_names().await;
+    let endless =
+        "SELECT COUNT(*) FROM GENERATE_SERIES(1, 9999) a, GENERATE_SERIES(1, 9999) b, GENERATE_SERIES(1, 9999) c";
+    let status = async || proxy.call("POST /sql", &[], r#"{"query": "SELECT 1"}"#).await.status;
+    let mut wires = Vec::new();
+    while status().await != 429 {
+        wires.push(open_query(&proxy, endless, "*/*").await);
+    }
+
+    drop(wires);
+
+    // The queries would run for 60 s, and each refusal takes 3 s.
+    let mut statuses = Vec::new();
+    while statuses.len() < 10 && statuses.last() != Some(&200) {
+        statuses.push(status().await);
+    }
+    assert_eq!(statuses.last(), Some(&200));
+}

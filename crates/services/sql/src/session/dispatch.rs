@@ -4,7 +4,7 @@ use super::catalog_topic::{CATALOG_TOPIC, CatalogSnapshot};
 use super::topics::ClusterTopics;
 use super::workers::ConnectApi;
 use crate::bare::ResultSink;
-use crate::budget::{QueryBudget, StopCheck};
+use crate::budget::{MemoryLimits, QueryBudget};
 use crate::define::{Definer, SqlCatalog};
 use crate::error::{Checked, SqlError};
 use crate::formats::RemoteSchemas;
@@ -37,8 +37,6 @@ pub struct SqlEndpoints {
     pub masks: Option<ColumnMasks>,
     /// Returns why no statement may write to a topic or delete it, if that is so.
     pub protection: Option<TopicProtection>,
-    /// The most memory that `SET` may give to a bare `SELECT`.
-    pub memory_max_bytes: usize,
 }
 
 /// The settings of one user, and the servers on which that user's statements run.
@@ -48,13 +46,14 @@ pub struct SqlSession {
     pub(super) registry_url: Option<String>,
     pub(super) settings: QuerySettings,
     pub(super) protection: Option<TopicProtection>,
-    memory_max_bytes: usize,
+    /// The most memory that `SET` may give to a bare `SELECT`.
+    pub(super) memory: MemoryLimits,
 }
 
 impl SqlSession {
     /// Returns a session with the default settings. It sends no request before its first statement.
     pub fn new(endpoints: SqlEndpoints) -> SqlSession {
-        let SqlEndpoints { client, registry, registry_url, connect, masks, protection, memory_max_bytes } = endpoints;
+        let SqlEndpoints { client, registry, registry_url, connect, masks, protection } = endpoints;
         let schemas = Arc::new(RemoteSchemas { host: client.host().clone(), client: registry });
         let topics = ClusterTopics {
             created: RefCell::default(),
@@ -65,12 +64,8 @@ impl SqlSession {
             unsampled: RefCell::default(),
             stop: None,
         };
-        SqlSession { topics, connect, registry_url, settings: QuerySettings::default(), protection, memory_max_bytes }
-    }
-
-    /// Lets each `SELECT` fail as soon as `stop` returns a reason. It is called often, also in the middle of a long computation.
-    pub fn stop_when(&mut self, stop: StopCheck) {
-        self.topics.stop = Some(stop);
+        let memory = MemoryLimits { query_bytes: usize::MAX, process_bytes: usize::MAX };
+        SqlSession { topics, connect, registry_url, settings: QuerySettings::default(), protection, memory }
     }
 
     /// Carries a statement out. After an error, nothing of it has been created.
@@ -155,7 +150,7 @@ impl SqlSession {
     }
 
     pub(super) fn budget(&self) -> Arc<QueryBudget> {
-        let bytes_max = self.settings.text(&MEMORY).parse().unwrap_or(usize::MAX).min(self.memory_max_bytes);
-        QueryBudget::new(bytes_max, self.topics.stop.clone()).into()
+        let query_bytes = self.settings.text(&MEMORY).parse().unwrap_or(usize::MAX).min(self.memory.query_bytes);
+        QueryBudget::within(MemoryLimits { query_bytes, ..self.memory }, self.topics.stop.clone()).into()
     }
 }

@@ -5,6 +5,7 @@ mod by_key;
 mod catalog_topic;
 mod changes;
 mod dispatch;
+mod gate;
 mod insert;
 mod listings;
 mod records;
@@ -17,5 +18,6 @@ mod workers;
 
 pub use catalog_topic::CATALOG_TOPIC;
 pub use dispatch::{SqlEndpoints, SqlSession, TopicProtection};
+pub use gate::{GateError, QueryDeadline, QueryGate, QueryTimeout};
 pub use listings::QueryStatus;
 pub use workers::ConnectApi;

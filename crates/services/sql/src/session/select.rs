@@ -127,6 +127,7 @@ impl SqlSession {
     fn follow(&self, topics: &[SelectedTopic], query: &mut BareQuery, out: &mut dyn ResultSink) -> Checked<()> {
         let mut tail = TailReader::start(&self.topics.client, true).map_err(SqlError::new)?;
         while query.pause(true, out)?.is_continue() {
+            self.topics.stop.as_ref().and_then(|stop| stop()).map_or(Ok(()), |why| Err(SqlError::new(why)))?;
             let assigned = tail.0.assignment();
             for SelectedTopic { description: TopicDescription { name, id, .. }, offsets } in topics {
                 let now = self.topics.existing(name)?;

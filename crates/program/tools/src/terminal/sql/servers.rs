@@ -41,7 +41,6 @@ pub(super) fn session(settings: &Properties) -> Result<SqlSession, Failure> {
         connect: Box::new(NamedWorkers { nodes: connect_nodes(settings), runtime }),
         masks: None,
         protection: None,
-        memory_max_bytes: usize::MAX,
     }))
 }
 

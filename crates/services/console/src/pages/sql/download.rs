@@ -9,7 +9,6 @@ use crate::parts::{PageAddress, form};
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use bytes::Bytes;
 use maud::{Markup, html};
-use ottla_host::{Host, Monotonic};
 use ottla_net::http::{StatusCode, escape};
 use ottla_search::sheet::csv;
 use ottla_sql::{ResultColumn, ResultSink, SqlSession, Value, parse};
@@ -35,8 +34,6 @@ enum FileFormat {
 
 /// The last result of a script. It keeps its permit until the server has sent it.
 struct ResultFile {
-    host: Host,
-    deadline: Monotonic,
     format: FileFormat,
     columns: Vec<ResultColumn>,
     text: String,
@@ -73,8 +70,8 @@ pub(super) async fn send(cx: &PageContext) -> Outcome {
     let busy = |_| Problem::unavailable("The console is sending as many results as it can. Try again in a minute.");
     let permit = cx.cluster.kept::<FilePermits>().0.clone().try_acquire_owned().map_err(busy)?;
     let format = if cx.query("as") == "csv" { FileFormat::Csv } else { FileFormat::JsonLines };
-    let (file, text) = (ResultFile::new(&cx.host, format, permit), script.clone());
-    let file = with_session(cx, move |session| file.filled(session, &text)).await?;
+    let (file, text) = (ResultFile::new(format, permit), script.clone());
+    let file = with_session(cx, TIME_MAX, move |session, _| file.filled(session, &text)).await?;
     if file.failure.is_some() || !(file.warnings.is_empty() || cx.place.query.flag(WARNED)) {
         return Ok(instead_of(cx, &file, &script).into());
     }
@@ -99,15 +96,9 @@ fn instead_of(cx: &PageContext, file: &ResultFile, script: &str) -> Page {
     Page::new("SQL", body).section(SECTION).still().status(status)
 }
 
-fn out_of_time() -> String {
-    format!("the query was stopped after {TIME_MAX:?}. {USE_COMMAND}")
-}
-
 impl ResultFile {
-    fn new(host: &Host, format: FileFormat, permit: OwnedSemaphorePermit) -> ResultFile {
+    fn new(format: FileFormat, permit: OwnedSemaphorePermit) -> ResultFile {
         ResultFile {
-            host: host.clone(),
-            deadline: host.clock.monotonic(),
             format,
             columns: Vec::new(),
             text: String::new(),
@@ -118,9 +109,6 @@ impl ResultFile {
     }
 
     fn filled(mut self, mut session: SqlSession, script: &str) -> ResultFile {
-        self.deadline = self.host.clock.monotonic() + TIME_MAX;
-        let (host, deadline) = (self.host.clone(), self.deadline);
-        session.stop_when(Arc::new(move || (host.clock.monotonic() >= deadline).then(out_of_time)));
         let error = execute(&mut session, script, &mut self);
         let no_rows = self.columns.is_empty().then(|| "The statements have no result with rows.".to_owned());
         self.failure = self.failure.or(error).or(no_rows);
@@ -175,7 +163,7 @@ impl ResultSink for ResultFile {
     }
 
     fn pause(&mut self, _: bool) -> ControlFlow<()> {
-        if self.host.clock.monotonic() >= self.deadline { self.fail(out_of_time()) } else { ControlFlow::Continue(()) }
+        ControlFlow::Continue(())
     }
 
     fn done(&mut self, _: &str) {}

@@ -2,6 +2,7 @@
 
 use super::SECTION;
 use super::editor::heading;
+use super::results::TIME_MAX;
 use super::session::with_session;
 use crate::pages::connectors::page::{link as connector_link, state};
 use crate::parts::form;
@@ -19,7 +20,7 @@ pub(super) async fn show_all(cx: &PageContext) -> Outcome {
 }
 
 async fn listed(cx: &PageContext, name: Option<String>) -> Result<Vec<QueryStatus>, Problem> {
-    with_session(cx, move |session| match session.queries(name.as_deref()) {
+    with_session(cx, TIME_MAX, move |session, _| match session.queries(name.as_deref()) {
         Err(_) if session.is_catalog_denied() => Err(Problem::forbidden(format!(
             "To see stored queries, you need the right Read on the topic {CATALOG_TOPIC}."
         ))),
@@ -39,7 +40,7 @@ pub(super) async fn show_one(cx: &PageContext) -> Outcome {
 
 pub(super) async fn picture(cx: &PageContext) -> Outcome {
     let name = cx.argument("query").to_owned();
-    let svg = with_session(cx, move |session| session.picture(&name)).await?;
+    let svg = with_session(cx, TIME_MAX, move |session, _| session.picture(&name)).await?;
     Ok(Answer::Raw(response(
         StatusCode::OK,
         "image/svg+xml",

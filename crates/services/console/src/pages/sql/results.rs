@@ -4,9 +4,9 @@ use super::chart::TimeChart;
 use crate::parts::number::counted;
 use crate::parts::text::{lines, visible};
 use maud::{Markup, html};
-use ottla_host::{Host, Monotonic};
-use ottla_sql::{ResultColumn, ResultSink, SqlType, StopCheck, Value};
+use ottla_sql::{QueryDeadline, ResultColumn, ResultSink, SqlType, Value};
 use std::ops::ControlFlow;
+use std::sync::Arc;
 use std::time::Duration;
 
 const ROWS_MAX: usize = 500;
@@ -15,7 +15,7 @@ const CHART_ROWS_MAX: usize = 5000;
 /// The most characters of a cell, and the most bytes of all cells of a page.
 const CELL_CHARS_MAX: usize = 2000;
 const BYTES_MAX: usize = 2 << 20;
-const TIME_MAX: Duration = Duration::from_secs(10);
+pub(super) const TIME_MAX: Duration = Duration::from_secs(10);
 pub(super) const USE_COMMAND: &str = "The shell command below has no such limit.";
 
 /// A part of the output.
@@ -41,21 +41,13 @@ pub(super) struct ResultRows {
 
 pub(super) struct PageSink {
     pub(super) shown: Vec<OutputPart>,
-    host: Host,
-    deadline: Monotonic,
+    deadline: Arc<QueryDeadline>,
     bytes: usize,
 }
 
 impl PageSink {
-    pub(super) fn new(host: Host) -> PageSink {
-        PageSink { shown: Vec::new(), deadline: host.clock.monotonic() + TIME_MAX, host, bytes: 0 }
-    }
-
-    /// Ends a computation that goes on for a second behind the deadline, without a pause at which this sink could end it.
-    pub(super) fn stop_check(&self) -> StopCheck {
-        let (host, limit) = (self.host.clone(), self.deadline + Duration::from_secs(1));
-        let why = || format!("the query was stopped after {TIME_MAX:?}. {USE_COMMAND}");
-        std::sync::Arc::new(move || (host.clock.monotonic() >= limit).then(why))
+    pub(super) fn new(deadline: Arc<QueryDeadline>) -> PageSink {
+        PageSink { shown: Vec::new(), deadline, bytes: 0 }
     }
 
     pub(super) fn fail(&mut self, error: String) {
@@ -120,7 +112,7 @@ impl ResultSink for PageSink {
     }
 
     fn pause(&mut self, is_waiting: bool) -> ControlFlow<()> {
-        match (self.host.clock.monotonic() >= self.deadline, is_waiting) {
+        match (self.deadline.has_passed(), is_waiting) {
             (false, _) => ControlFlow::Continue(()),
             (true, true) => self.stop(&format!("A page follows changes for {TIME_MAX:?}.")),
             (true, false) => {

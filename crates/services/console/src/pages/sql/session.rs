@@ -1,26 +1,32 @@
 //! Runs SQL as the user: with that user's client, with the console's masks, and with its rules for Connect and the registry.
 
-use super::results::{OutputPart, PageSink};
+use super::results::{OutputPart, PageSink, TIME_MAX, USE_COMMAND};
 use crate::cluster::Cluster;
 use crate::pages::sections::{guard, own_topics};
 use crate::services::{Call, ServiceError};
 use crate::visit::{PageContext, Problem};
 use ottla_host::Host;
-use ottla_net::http::{Method, StatusCode};
+use ottla_net::http::{Method, StatusCode, disconnected};
 use ottla_schema::client::RegistryClient;
 use ottla_search::display::Masks;
-use ottla_sql::{ConnectApi, ResultSink, SqlEndpoints, SqlSession, Statement, parse};
+use ottla_sql::{
+    ConnectApi, QueryDeadline, QueryGate, QueryTimeout, ResultSink, SqlEndpoints, SqlSession, Statement, parse,
+};
 use serde_json::{Value, json};
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
+use std::time::Duration;
 
-/// The memory of one statement, and how many run at once. Further ones wait.
-const MEMORY_MAX_BYTES: usize = 64 << 20;
+/// The statements of a cluster that run at once, and the time for which a further one waits.
 const STATEMENTS_MAX: usize = 4;
+const WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// Counts the statements of a cluster, which take turns on the threads.
-#[derive(Default)]
-struct StatementCount(AtomicUsize);
+struct ClusterGate(QueryGate);
+
+impl Default for ClusterGate {
+    fn default() -> ClusterGate {
+        ClusterGate(QueryGate::new("console-sql", STATEMENTS_MAX, WAIT_MAX))
+    }
+}
 
 /// Connect with the console's login, as far as the user's rights on the topic of connectors allow it.
 struct GuardedWorkers {
@@ -53,16 +59,14 @@ impl ConnectApi for GuardedWorkers {
 
 /// Runs statements within the limits of a page, and returns what they show.
 pub(super) async fn run_script(cx: &PageContext, script: String) -> Result<Vec<OutputPart>, Problem> {
-    let host = cx.host.clone();
-    let work = move |mut session: SqlSession| {
-        let mut sink = PageSink::new(host);
-        session.stop_when(sink.stop_check());
+    let work = move |mut session: SqlSession, deadline| {
+        let mut sink = PageSink::new(deadline);
         if let Some(error) = execute(&mut session, &script, &mut sink) {
             sink.fail(error);
         }
         sink.shown
     };
-    with_session(cx, work).await
+    with_session(cx, TIME_MAX, work).await
 }
 
 /// Runs statements up to the first error, and returns that error with its place in the script.
@@ -74,13 +78,14 @@ pub(super) fn execute(session: &mut SqlSession, script: &str, out: &mut dyn Resu
 /// Runs work that blocks on a thread, with a new session.
 pub(super) async fn with_session<T: Send + 'static>(
     cx: &PageContext,
-    work: impl FnOnce(SqlSession) -> T + Send + 'static,
+    time_max: Duration,
+    work: impl FnOnce(SqlSession, Arc<QueryDeadline>) -> T + Send + 'static,
 ) -> Result<T, Problem> {
     let session = Box::pin(session(cx)).await?;
-    let turn = cx.cluster.kept::<StatementCount>().0.fetch_add(1, Ordering::Relaxed) % STATEMENTS_MAX;
-    let (sender, receiver) = mpsc::sync_channel(1);
-    cx.host.tasks.offload(&format!("console-sql-{turn}"), Box::new(move || drop(sender.send(work(session))))).await;
-    receiver.try_recv().map_err(|_| Problem::unavailable("The console is stopping."))
+    let gate = cx.cluster.kept::<ClusterGate>();
+    let timeout = QueryTimeout { time_max, advice: USE_COMMAND };
+    let result = Box::pin(gate.0.run(session, timeout, disconnected(&cx.request), work)).await;
+    result.map_err(|refusal| Problem::unavailable(refusal.to_string()))
 }
 
 async fn session(cx: &PageContext) -> Result<SqlSession, Problem> {
@@ -100,6 +105,5 @@ async fn session(cx: &PageContext) -> Result<SqlSession, Problem> {
         connect: Box::new(GuardedWorkers { host: cx.host.clone(), cluster: cx.cluster.clone(), refusals }),
         masks: Some(Arc::new(move |topic| masks.of(topic))),
         protection: Some(Box::new(protection)),
-        memory_max_bytes: MEMORY_MAX_BYTES,
     }))
 }

@@ -277,6 +277,9 @@ impl RowExecutor<'_> {
     }
 
     pub(super) fn pause(&self) -> Flow {
-        if self.out.borrow_mut().pause(false).is_break() { Err(EarlyEnd::Cancelled) } else { Ok(()) }
+        if self.out.borrow_mut().pause(false).is_break() {
+            return Err(EarlyEnd::Cancelled);
+        }
+        Ok(self.budget.check_stop()?)
     }
 }
