@@ -80,7 +80,7 @@ impl RecordDoubts {
             _ => None,
         };
         let can_differ =
-            |(_, of): &&(String, SqlType)| of.contains(|part| matches!(part, SqlType::Struct(_) | SqlType::String));
+            |(_, of): &&(String, SqlType)| of.contains(|part| matches!(part, SqlType::Struct(_)) || part.is_text());
         let mut columns = source.fields.iter().filter_map(column).filter(can_differ).peekable();
         let Some(present) = columns.peek().and_then(|_| members(str::from_utf8(value).ok()?.trim_ascii())) else {
             return;
@@ -92,7 +92,7 @@ impl RecordDoubts {
                     "The column {name} lacks fields that some records have, but no sample. ROWVAL->'{name}' has all of them."
                 ));
             }
-            if !source.relation.json_columns.contains(name) && is_read_as_text(json, of) {
+            if is_read_as_text(json, of) {
                 self.add(format!(
                     "Unlike the samples, some records have other JSON than a string in the column {name}, which counts as a text. ROWVAL->'{name}' keeps its type."
                 ));

@@ -52,6 +52,7 @@ pub(crate) fn declared(
         layout.encoding.is_wrapped = options.is_wrapped(part, layout, settings)?;
         if let Some(schemas) = schemas.filter(|_| layout.columns.is_empty() && layout.encoding.format.has_registry()) {
             layout.infer(&topic, part, schemas).map_err(|error| error.or_at(span))?;
+            layout.make_declarable();
         }
     }
     relation.key.encoding.is_wrapped |= relation.key.columns.len() != 1;

@@ -19,7 +19,7 @@ pub(crate) struct Relation {
     pub(crate) key: PartLayout,
     pub(crate) value: PartLayout,
     pub(crate) headers: Vec<HeaderColumn>,
-    /// The names of the value columns whose texts are JSON. In plain JSON only some are, because a string loses its quotes.
+    /// The value columns that were declared as `JSON`. In plain JSON only some are, because a string loses its quotes.
     pub(crate) json_columns: Vec<String>,
     /// Whether `*` leaves the key out, and a result keeps it unasked. That holds for a topic that was not declared.
     pub(crate) is_key_implicit: bool,

@@ -48,7 +48,7 @@ impl<'a> Definer<'a> {
         let plan = query.settings.set(SUM_TYPE.name, Some("argument")).and_then(|()| query.unfitted_plan());
         for ((name, of), output) in relation.value.columns.iter_mut().zip(plan.into_iter().flat_map(|it| it.outputs)) {
             if *name == output.name {
-                *of = output.value.of;
+                *of = output.value.of.declarable();
             }
         }
     }

@@ -62,7 +62,7 @@ fn constant_as(term: &Term, to: &SqlType, types: &NamedTypes) -> Checked<Value> 
     }
     let from = &constant.of;
     let misfit = || term.span.error(format!("this {from} does not fit the column, which is {to}"));
-    let is_alike = from.common(to).is_some() || *from == SqlType::String && to.is_temporal() || to.is_nested();
+    let is_alike = from.common(to).is_some() || from.is_text() && to.is_temporal() || to.is_nested();
     if !is_alike || !can_cast(from, to) {
         return Err(misfit());
     }

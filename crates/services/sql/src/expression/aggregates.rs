@@ -24,10 +24,10 @@ impl Binder<'_> {
         span: Span,
     ) -> Checked<Expression> {
         if let ("MIN_BY" | "MAX_BY", [_, key]) | ("COUNT_DISTINCT", [key]) = (function.name, &mut arguments[..]) {
-            *key = self.sortable(key.clone());
+            *key = key.clone().sortable();
         }
         if let ("MIN" | "MAX", [only]) = (function.name, &arguments[..])
-            && let key = self.sortable(only.clone())
+            && let key = only.clone().sortable()
             && key != *only
         {
             return self.built_in(&format!("{}_BY", function.name), vec![only.clone(), key], span);
@@ -80,7 +80,7 @@ impl Binder<'_> {
         let mut call = self.applied_aggregate(function, arguments, term.span)?;
         for key in keys {
             let key = self.bind(key)?;
-            call.operands.push(self.sortable(key));
+            call.operands.push(key.sortable());
         }
         if let Operator::Call(site) = &mut call.operator
             && let Some(site) = Arc::get_mut(site)
@@ -93,7 +93,7 @@ impl Binder<'_> {
     }
 
     fn counted_row(&mut self, row: &Term) -> Checked<Expression> {
-        let values = row.operands.iter().map(|value| self.bind(value).map(|value| self.sortable(value)));
+        let values = row.operands.iter().map(|value| self.bind(value).map(Expression::sortable));
         let operands = values.collect::<Checked<Vec<_>>>()?;
         let fields = operands.iter().zip(1..).map(|(value, number)| (format!("F{number}"), value.of.clone()));
         Ok(Expression { operator: Operator::Struct, of: SqlType::Struct(fields.collect()), operands, span: row.span })
@@ -137,7 +137,7 @@ impl Binder<'_> {
         let mut keys = Vec::new();
         for key in &terms {
             let key = self.bind(key)?;
-            keys.push(self.sortable(key));
+            keys.push(key.sortable());
         }
         bound.replace(&mut |part| {
             let operator = Operator::Over(part.site()?.clone(), clause.clone().into());

@@ -4,7 +4,9 @@ use super::coercions::{comparable, compared, listed, ordered, text_literal, unif
 use super::{ColumnScope, Expression, Operator, SubqueryPlanner};
 use crate::error::{Checked, Span, suggestion};
 use crate::syntax::tree::{Arithmetic, Comparison, Identifier, NamedWindow, Term, TermForm};
-use crate::types::{NamedTypes, SqlType, arithmetic_type, can_cast, first_repeated, names_json, refuse_json_parts};
+use crate::types::{
+    NamedTypes, SqlType, arithmetic_type, can_cast, cast_target, first_repeated, names_json, refuse_json_parts,
+};
 use ottla_connector::Value;
 
 /// What the meaning of a term depends on, beside the names in it.
@@ -49,7 +51,7 @@ impl<'a> Binder<'a> {
         {
             refuse_json_parts(syntax, self.types)?;
         }
-        let bound = match &term.form {
+        let mut bound = match &term.form {
             TermForm::Literal(value) => constant(value.clone(), term.span),
             TermForm::Column(name) => {
                 self.named(name).or_else(|unknown| self.present_time(name).unwrap_or(Err(unknown)))?
@@ -80,6 +82,9 @@ impl<'a> Binder<'a> {
         if bound.of.is_too_large() {
             return Err(term.span.error("the type of this expression has too many levels or parts"));
         }
+        if !self.rules.is_transient {
+            bound.cut_to_ms();
+        }
         Ok(Expression { span: term.span, ..bound })
     }
 
@@ -93,19 +98,15 @@ impl<'a> Binder<'a> {
         };
         let is_plain_literal =
             |it: &Expression| text_literal(it).is_some_and(|text| !text.starts_with(char::is_numeric));
-        if !compared[1..].iter().all(|it| is_plain_literal(it)) {
-            compared.into_iter().for_each(|operand| *operand = self.sortable(operand.clone()));
+        if compared.iter().any(|it| it.of.has_times()) && !compared[1..].iter().all(|it| is_plain_literal(it)) {
+            let texts = compared.into_iter().filter(|operand| operand.of.is_text());
+            texts.for_each(|text| *text = text.clone().cast_to(&SqlType::TimeText).sortable());
         }
         if is_test && self.rules.has_ksqldb_nulls {
             bound.within(Operator::NullAsFalse, SqlType::Boolean)
         } else {
             bound
         }
-    }
-
-    /// Returns the expression by which the values of another one are ordered.
-    pub(crate) fn sortable(&self, key: Expression) -> Expression {
-        key.by_time_if(self.scope.has_times_in_texts)
     }
 
     fn named(&self, name: &Identifier) -> Checked<Expression> {
@@ -135,7 +136,7 @@ impl<'a> Binder<'a> {
         match &term.form {
             TermForm::Field(name) => field(&operands[0], name),
             TermForm::Subscript => Ok((Operator::Subscript, subscript(operands)?)),
-            TermForm::Cast(syntax) => Ok((Operator::Cast, cast(&operands[0], SqlType::resolve(syntax, self.types)?)?)),
+            TermForm::Cast(syntax) => Ok((Operator::Cast, cast(&operands[0], cast_target(syntax, self.types)?)?)),
             TermForm::Negate => Ok((Operator::Negate, expect_number(&operands[0])?)),
             TermForm::Comparison(comparison @ (Comparison::Equal | Comparison::NotEqual)) => {
                 compared(term, operands).and(test(Operator::Comparison(*comparison)))

@@ -1,7 +1,7 @@
 //! Binds the calls of functions.
 
 use super::binder::{Binder, cast, constant, expect};
-use super::coercions::{as_timestamp, text_literal};
+use super::coercions::{as_timestamp, text_literal, type_literals};
 use super::{Expression, Operator};
 use crate::error::{Checked, Span, SqlError};
 use crate::functions::{CallSite, FunctionBody, LambdaUse, Parameter, Resolution, SqlFunction, is_whole_field};
@@ -16,6 +16,7 @@ impl Binder<'_> {
         let function = SqlFunction::named(name)?;
         match function.body {
             FunctionBody::Lambdas(usage) => self.with_lambdas(function, usage, terms, span),
+            FunctionBody::ByZone => self.zone_conversion(function, terms, span),
             FunctionBody::OfRowsInOrder(_) => Err(span.error(format!("{name} needs OVER (…)"))),
             FunctionBody::Aggregate(_) => {
                 let arguments = self.arguments(function, terms)?;
@@ -40,6 +41,26 @@ impl Binder<'_> {
         }
     }
 
+    /// The type of the time decides the direction, and the result has the other type.
+    fn zone_conversion(&mut self, function: &'static SqlFunction, terms: &[Term], span: Span) -> Checked<Expression> {
+        let mut arguments = self.arguments(function, terms)?;
+        let is_local = arguments.last().is_some_and(|time| time.of == SqlType::LocalTimestamp);
+        // A declared column may hold the times of a zone, which the first conversion has taken for instants.
+        if let (Some(time), Some(Term { form: TermForm::Call(inner), .. })) = (arguments.last(), terms.last())
+            && inner.name() == function.name
+            && time.operands.first().is_some_and(|column| column.of == SqlType::Timestamp)
+        {
+            return Err(time.span.error(
+                "this is a time on the clocks of a zone already; cast it to timestamp or timestamptz before another AT TIME ZONE",
+            ));
+        }
+        arguments.reverse();
+        match arguments.len() {
+            2 => self.built_in(if is_local { "FROM_TIME_ZONE" } else { "AT_TIME_ZONE" }, arguments, span),
+            _ => Err(misfit(function, span, "these arguments")),
+        }
+    }
+
     /// Binds the arguments. If they do not fit as they are, texts and `ROWTIME` are read as timestamps where the function takes those,
     /// and a bare `CONCAT` takes any value as a text.
     pub(super) fn arguments(&mut self, function: &SqlFunction, terms: &[Term]) -> Checked<Vec<Expression>> {
@@ -52,7 +73,7 @@ impl Binder<'_> {
             for (at, (term, argument)) in terms.iter().zip(&mut arguments).enumerate() {
                 if function.takes_timestamp(at) {
                     as_timestamp(term, argument)?;
-                } else if self.rules.is_transient && function.name.starts_with("CONCAT") {
+                } else if self.rules.is_transient && function.name.starts_with("CONCAT") && !argument.of.is_text() {
                     *argument = argument.clone().cast_to(&cast(argument, SqlType::String)?);
                 }
             }
@@ -68,9 +89,10 @@ impl Binder<'_> {
     pub(super) fn applied(
         &self,
         function: &'static SqlFunction,
-        arguments: Vec<Expression>,
+        mut arguments: Vec<Expression>,
         span: Span,
     ) -> Checked<Expression> {
+        type_literals(&mut Vec::from_iter(&mut arguments));
         let mut types: Vec<SqlType> = arguments.iter().map(|argument| argument.of.clone()).collect();
         if self.rules.has_wide_sums && function.name == "SUM" && types == [SqlType::Integer] {
             types = vec![SqlType::BigInt];
@@ -107,7 +129,6 @@ impl Binder<'_> {
         }
         let mut site =
             CallSite::new(function, operands.iter().map(|it| it.of.clone()).collect(), result.clone(), literals);
-        site.has_times_in_texts = self.scope.has_times_in_texts;
         site.modifiers.is_unbounded = self.rules.finite.is_some();
         Ok(Expression { operator: Operator::Call(Arc::new(site)), operands, of: result, span })
     }

@@ -15,10 +15,36 @@ fn is_time_column(term: &Term) -> bool {
     matches!(&term.form, TermForm::Column(name) | TermForm::Dotted(name) if TIME_COLUMNS.contains(&name.name().as_str()))
 }
 
+/// The functions whose result is one of the values of their first argument.
+const CHOOSING: [&str; 11] = [
+    "MIN",
+    "MAX",
+    "LEAST",
+    "GREATEST",
+    "COALESCE",
+    "LAG",
+    "LEAD",
+    "FIRST_VALUE",
+    "LAST_VALUE",
+    "EARLIEST_BY_OFFSET",
+    "LATEST_BY_OFFSET",
+];
+
+/// Returns whether a term is such a column, or a function that chooses among its values.
+fn has_row_times(term: &Term) -> bool {
+    let chooses = match &term.form {
+        TermForm::Call(name) | TermForm::Aggregate(name, _) => CHOOSING.contains(&name.name().as_str()),
+        form => matches!(form, TermForm::Over(_)),
+    };
+    is_time_column(term) || chooses && term.operands.first().is_some_and(has_row_times)
+}
+
 /// Converts a text, a date or a column such as `ROWTIME` to a timestamp. Other expressions stay as they are.
 pub(super) fn as_timestamp(term: &Term, operand: &mut Expression) -> Checked<()> {
-    convert_literal(operand, &SqlType::Timestamp)?;
-    if matches!(operand.of, SqlType::String | SqlType::Date) || operand.of == SqlType::BigInt && is_time_column(term) {
+    convert_literal(operand, &SqlType::Instant)?;
+    if operand.of.is_text() {
+        *operand = operand.clone().cast_to(&SqlType::Instant);
+    } else if operand.of == SqlType::Date || operand.of == SqlType::BigInt && has_row_times(term) {
         *operand = operand.clone().cast_to(&SqlType::Timestamp);
     }
     Ok(())
@@ -46,8 +72,20 @@ pub(super) fn convert_literal(operand: &mut Expression, to: &SqlType) -> Checked
     Ok(())
 }
 
+/// As in PostgreSQL, a literal text is JSON beside JSON.
+pub(super) fn type_literals(operands: &mut [&mut Expression]) {
+    let is_literal = |value: &Expression| {
+        let uncast = if value.operator == Operator::Cast { &value.operands[0] } else { value };
+        value.of == SqlType::String && matches!(uncast.operator, Operator::Constant(_))
+    };
+    let item = |of: &SqlType| if let SqlType::Array(items) = of { (**items).clone() } else { of.clone() };
+    let Some(json) = operands.iter().map(|it| item(&it.of)).find(SqlType::has_json) else { return };
+    operands.iter_mut().filter(|it| is_literal(it)).for_each(|literal| literal.of = json.clone());
+}
+
 /// Widens expressions to one type, and returns it.
 pub(super) fn unify(mut operands: Vec<&mut Expression>) -> Checked<SqlType> {
+    type_literals(&mut operands);
     let others =
         operands.iter().find(|it| text_literal(it).is_none() && it.of != SqlType::Null).map(|it| it.of.clone());
     let mut common = SqlType::Null;
@@ -64,8 +102,9 @@ pub(super) fn unify(mut operands: Vec<&mut Expression>) -> Checked<SqlType> {
 pub(super) fn comparable(left: &mut Expression, right: &mut Expression) -> Checked<()> {
     for [text, time] in [[0, 1], [1, 0]] {
         let both = [&mut *left, &mut *right];
-        if both[text].of == SqlType::String && both[time].of.is_temporal() {
-            let of = both[time].of.clone();
+        if both[text].of.is_text() && both[time].of.is_temporal() {
+            let is_finer = both[text].of.has_times() && both[time].of == SqlType::Timestamp;
+            let of = if is_finer { SqlType::Instant } else { both[time].of.clone() };
             convert_literal(both[text], &of)?;
             *both[text] = both[text].clone().cast_to(&of);
         } else if both[time].of.is_number() || matches!(both[time].of, SqlType::Boolean | SqlType::Interval) {
@@ -83,11 +122,12 @@ pub(super) fn comparable(left: &mut Expression, right: &mut Expression) -> Check
 }
 
 fn read_timestamps(term: &Term, operands: &mut [Expression]) -> Checked<()> {
-    if term.operands.iter().any(is_time_column) && operands.iter().any(|operand| operand.of.is_temporal()) {
+    if term.operands.iter().any(has_row_times) && operands.iter().any(|operand| operand.of.is_temporal()) {
         return term.operands.iter().zip(operands).try_for_each(|(term, operand)| as_timestamp(term, operand));
     }
-    for operand in operands.iter_mut().filter(|_| term.operands.iter().any(is_time_column)) {
-        if let Some(text) = text_literal(operand) {
+    for operand in operands.iter_mut().filter(|_| term.operands.iter().any(has_row_times)) {
+        let is_time = |text: &&str| term.operands.iter().any(is_time_column) || text.trim().parse::<f64>().is_err();
+        if let Some(text) = text_literal(operand).filter(is_time) {
             let wrong = || operand.span.error("the text is no timestamp, such as '2026-12-23T14:00:00'");
             *operand = constant(Value::Int64(time::parse_timestamp(text).ok_or_else(wrong)?), operand.span);
         }
@@ -121,7 +161,7 @@ pub(super) fn listed(term: &Term, operands: &mut [Expression]) -> Checked<()> {
     }
     for item in &mut operands[1..] {
         convert_literal(item, &of)?;
-        if of == SqlType::String && matches!(item.operator, Operator::Constant(_)) {
+        if of.is_text() && matches!(item.operator, Operator::Constant(_)) {
             *item = item.clone().cast_to(&of);
         }
     }

@@ -224,7 +224,10 @@ impl Expression {
         let code = match site.function.body {
             FunctionBody::Strict(_) if values.iter().any(|value| **value == Value::Null) => return Ok(Value::Null),
             FunctionBody::Strict(code) | FunctionBody::Lenient(code) | FunctionBody::Rows(code) => code,
-            FunctionBody::Aggregate(_) | FunctionBody::Lambdas(_) | FunctionBody::OfRowsInOrder(_) => {
+            FunctionBody::Aggregate(_)
+            | FunctionBody::ByZone
+            | FunctionBody::Lambdas(_)
+            | FunctionBody::OfRowsInOrder(_) => {
                 unreachable!("these have other operators")
             }
         };
@@ -340,6 +343,6 @@ fn text_difference(texts: [&Value; 2]) -> Computed<Value> {
             "two dates in plain JSON are subtracted: write ::date behind both for days, or ::timestamp for an interval",
         ));
     }
-    let [later, earlier] = texts.map(|text| cast(text, &SqlType::String, &SqlType::Timestamp));
+    let [later, earlier] = texts.map(|text| cast(text, &SqlType::String, &SqlType::Instant));
     calculate(Arithmetic::Subtract, &later?, &earlier?, &SqlType::Interval)
 }

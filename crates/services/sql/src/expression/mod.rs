@@ -15,7 +15,6 @@ mod tree;
 
 pub(crate) use binder::{Binder, BindingRules};
 pub(crate) use evaluate::EvaluationRules;
-pub(crate) use json_texts::TextKind;
 pub(crate) use scope::{ColumnScope, ScopeColumn};
 pub(crate) use subqueries::{SubqueryPlanner, SubqueryResult, SubqueryRows, SubqueryUse};
 pub(crate) use tree::{Expression, Operator};

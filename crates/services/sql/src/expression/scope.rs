@@ -1,10 +1,9 @@
 //! The columns that an expression can name.
 
-use super::{Expression, Operator, TextKind};
+use super::{Expression, Operator};
 use crate::error::{Checked, Span, suggestion};
 use crate::syntax::tree::Identifier;
 use crate::types::SqlType;
-use std::collections::BTreeMap;
 
 #[derive(Clone, Debug)]
 pub(crate) struct ScopeColumn {
@@ -26,10 +25,6 @@ pub(crate) struct ColumnScope {
     pub(crate) fallbacks: Vec<ScopeColumn>,
     /// The positions in the row of all sources.
     pub(crate) width: usize,
-    /// Whether the columns of a source were inferred from plain JSON, which has its times in texts.
-    pub(crate) has_times_in_texts: bool,
-    /// The kinds of the texts at some positions. All others are plain.
-    pub(crate) text_kinds: BTreeMap<usize, TextKind>,
 }
 
 impl ColumnScope {

@@ -2,10 +2,10 @@
 
 use super::binder::{self, Binder, constant};
 use super::coercions::{as_timestamp, text_literal};
-use super::{Expression, Operator, TextKind};
+use super::{Expression, Operator};
 use crate::error::{Checked, Span};
 use crate::syntax::tree::{Arithmetic, Identifier, Term, TermForm, TypeSyntax};
-use crate::types::SqlType;
+use crate::types::{SqlType, cast_target};
 use ottla_connector::Value;
 
 pub(super) fn interval(months: i32, ms: i64, span: Span) -> Checked<Expression> {
@@ -21,7 +21,8 @@ impl Binder<'_> {
     /// Binds `CURRENT_TIMESTAMP` and the like. Returns None for any other name.
     pub(super) fn present_time(&mut self, name: &Identifier) -> Option<Checked<Expression>> {
         let of = match name.name().as_str() {
-            "CURRENT_TIMESTAMP" | "LOCALTIMESTAMP" => SqlType::Timestamp,
+            "CURRENT_TIMESTAMP" => SqlType::Timestamp,
+            "LOCALTIMESTAMP" => SqlType::LocalTimestamp,
             "CURRENT_DATE" => SqlType::Date,
             "CURRENT_TIME" => SqlType::Time,
             _ => return None,
@@ -32,6 +33,9 @@ impl Binder<'_> {
 
     pub(super) fn arithmetic(&mut self, operator: Arithmetic, term: &Term) -> Checked<Expression> {
         let mut operands = vec![self.bind(&term.operands[0])?];
+        if operands[0].of == SqlType::Date && matches!(term.operands[1].form, TermForm::Interval { .. }) {
+            operands[0] = operands[0].clone().cast_to(&SqlType::LocalTimestamp);
+        }
         match (operator, &term.operands[1].form) {
             (Arithmetic::Add | Arithmetic::Subtract, &TermForm::Interval { months, ms }) if months != 0 => {
                 as_timestamp(&term.operands[0], &mut operands[0])?;
@@ -41,9 +45,9 @@ impl Binder<'_> {
             }
             _ => operands.push(self.bind(&term.operands[1])?),
         }
-        let has_time = operands.iter().any(|it| matches!(it.of, SqlType::Timestamp | SqlType::Interval));
-        let subtracts_texts = operator == Arithmetic::Subtract && operands.iter().all(|it| it.of == SqlType::String);
-        if subtracts_texts && self.scope.has_times_in_texts {
+        let has_time = operands.iter().any(|it| it.of.counts_ms());
+        let subtracts_texts = operator == Arithmetic::Subtract && operands.iter().all(|it| it.of.is_text());
+        if subtracts_texts && operands.iter().any(|it| it.of.has_times()) {
             return Ok(Expression {
                 operator: Operator::TextDifference,
                 operands,
@@ -52,8 +56,7 @@ impl Binder<'_> {
             });
         }
         if let (Arithmetic::Add | Arithmetic::Subtract, [date, days]) = (operator, &mut operands[..])
-            && self.scope.has_times_in_texts
-            && date.of == SqlType::String
+            && date.of.has_times()
             && matches!(days.of, SqlType::Integer | SqlType::BigInt)
         {
             // Of all times, only a date takes a number. Any other text fails.
@@ -73,8 +76,8 @@ impl Binder<'_> {
         if parts.iter().any(|part| matches!(part.of, SqlType::Array(_))) {
             return self.built_in("ARRAY_CONCAT", parts, term.span);
         }
-        if parts.iter().any(|part| part.of == SqlType::String) {
-            for part in &mut parts {
+        if parts.iter().any(|part| part.of.is_text()) {
+            for part in parts.iter_mut().filter(|part| !part.of.is_text()) {
                 *part = part.clone().cast_to(&binder::cast(part, SqlType::String)?);
             }
         }
@@ -89,7 +92,7 @@ impl Binder<'_> {
         let whole = self.bind(&term.operands[0])?;
         let mut step = self.bind(&term.operands[1])?;
         let part = match (&whole.of, text_literal(&step)) {
-            (SqlType::String, _) => {
+            (of, _) if of.is_text() => {
                 let function = if is_text { "JSON_EXTRACT_PATH_TEXT" } else { "JSON_EXTRACT_PATH" };
                 return self.built_in(function, vec![whole, step.cast_to(&SqlType::String)], term.span);
             }
@@ -112,7 +115,8 @@ impl Binder<'_> {
             }
         };
         if !is_text || !part.of.is_nested() {
-            return Ok(if is_text { self.plain_cast(part, SqlType::String) } else { part });
+            let text = SqlType::String.computed_from([&part.of]);
+            return Ok(if is_text { plain_cast(part, text) } else { part });
         }
         let is_present =
             part.clone().within(Operator::IsNull, SqlType::Boolean).within(Operator::Not, SqlType::Boolean);
@@ -127,8 +131,8 @@ impl Binder<'_> {
             let text = binder::cast(&operand, SqlType::String).map(|of| operand.cast_to(&of))?;
             return self.built_in("LEFT", vec![text, constant(Value::Int64((*length).into()), term.span)], term.span);
         }
-        let to = SqlType::resolve(syntax, self.types)?;
-        if to.is_temporal() && operand.of == SqlType::BigInt || to == SqlType::Date && operand.of == SqlType::String {
+        let to = cast_target(syntax, self.types)?;
+        if to.is_temporal() && operand.of == SqlType::BigInt || to == SqlType::Date && operand.of.is_text() {
             as_timestamp(&term.operands[0], &mut operand)?;
         }
         let to = binder::cast(&operand, to)?;
@@ -138,12 +142,11 @@ impl Binder<'_> {
             let function = if operand.of == SqlType::Double { "ROUND_EVEN" } else { "ROUND_AWAY" };
             operand = self.built_in(function, vec![operand], term.span)?;
         }
-        Ok(self.plain_cast(operand, to))
+        Ok(plain_cast(operand, to))
     }
+}
 
-    /// JSON that is cast to a text is no longer JSON, although its type stays.
-    fn plain_cast(&self, operand: Expression, to: SqlType) -> Expression {
-        let is_plain = self.scope.text_kind(&operand) == TextKind::Plain;
-        if is_plain { operand.cast_to(&to) } else { operand.within(Operator::Cast, to) }
-    }
+/// JSON that is cast to a text is another expression than that JSON, also in the key of a stored result.
+fn plain_cast(operand: Expression, to: SqlType) -> Expression {
+    if operand.of.contains(SqlType::has_json) { operand.within(Operator::Cast, to) } else { operand.cast_to(&to) }
 }

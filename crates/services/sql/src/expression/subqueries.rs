@@ -2,7 +2,7 @@
 
 use super::binder::Binder;
 use super::coercions::comparable;
-use super::{Expression, Operator, TextKind};
+use super::{Expression, Operator};
 use crate::error::{Checked, Span, SqlError};
 use crate::syntax::tree::{Select, Term, TermForm};
 use crate::types::{Computed, RowKey, SqlType, bad, is_same};
@@ -25,8 +25,6 @@ pub(crate) struct SubqueryResult {
     pub(crate) span: Span,
     /// What the keys, or the left side of `IN`, are compared with in each row.
     pub(crate) members: OnceLock<Vec<Expression>>,
-    /// The kind of its last column.
-    pub(crate) text_kind: OnceLock<TextKind>,
     pub(crate) rows: OnceLock<SubqueryRows>,
 }
 
@@ -129,13 +127,8 @@ impl<'a> Binder<'a> {
         keys: &[Term],
     ) -> Checked<Expression> {
         let planner = self.finite_only(select.span, "a subquery", "store it as a table, and join that")?;
-        let result = Arc::new(SubqueryResult {
-            usage,
-            span: select.span,
-            members: OnceLock::new(),
-            text_kind: OnceLock::new(),
-            rows: OnceLock::new(),
-        });
+        let result =
+            Arc::new(SubqueryResult { usage, span: select.span, members: OnceLock::new(), rows: OnceLock::new() });
         let types = planner.subquery(select, result.clone())?;
         let of = match (usage, &types[..]) {
             (SubqueryUse::In, _) if types.len() != keys.len() => {
@@ -159,7 +152,7 @@ impl<'a> Binder<'a> {
             let mut member = Expression::leaf(Operator::Column(at), of.clone(), result.span);
             comparable(&mut wanted, &mut member)?;
             let common = wanted.of.common(&member.of).unwrap_or(member.of.clone());
-            pairs.push((self.sortable(wanted.cast_to(&common)), self.sortable(member.cast_to(&common))));
+            pairs.push((wanted.cast_to(&common).sortable(), member.cast_to(&common).sortable()));
         }
         let (wanted, members) = pairs.into_iter().unzip();
         result.members.get_or_init(|| members);

@@ -4,11 +4,11 @@ use super::SubqueryResult;
 use crate::error::Span;
 use crate::functions::{CallSite, FunctionBody, LambdaUse};
 use crate::syntax::tree::{Arithmetic, Comparison, OverClause};
-use crate::types::SqlType;
+use crate::types::{SqlType, time};
 use ottla_connector::Value;
 use std::sync::Arc;
 
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Expression {
     pub(crate) operator: Operator,
     pub(crate) operands: Vec<Expression>,
@@ -62,6 +62,14 @@ pub(crate) enum Operator {
     Over(Arc<CallSite>, Box<OverClause>),
 }
 
+/// A column is the same under each type that [`Expression::cast_to`] gives it, so it still is the key of its records.
+impl PartialEq for Expression {
+    fn eq(&self, other: &Expression) -> bool {
+        let is_alike = || self.column().is_some() && self.of.declarable() == other.of.declarable();
+        self.operator == other.operator && self.operands == other.operands && (self.of == other.of || is_alike())
+    }
+}
+
 impl Expression {
     pub(crate) fn leaf(operator: Operator, of: SqlType, span: Span) -> Expression {
         Expression { operator, operands: Vec::new(), of, span }
@@ -72,10 +80,27 @@ impl Expression {
         Expression { operator, of, span: self.span, operands: vec![self] }
     }
 
-    /// Returns the expression by which this one is compared, if texts may be times.
-    pub(crate) fn by_time_if(self, has_times_in_texts: bool) -> Expression {
-        let may_be_time = has_times_in_texts && self.of == SqlType::String;
-        if may_be_time { self.within(Operator::SortableTime, SqlType::String) } else { self }
+    /// Returns the expression whose values have the order and the equality of this one, whatever its type is.
+    pub(crate) fn sortable(self) -> Expression {
+        match &self.operator {
+            _ if !self.of.has_times() => self,
+            Operator::Constant(value) => {
+                let key = value.as_str().and_then(time::sortable_time).map_or_else(|| value.clone(), Value::String);
+                Expression::leaf(Operator::Constant(key), SqlType::String, self.span)
+            }
+            _ => self.within(Operator::SortableTime, SqlType::String),
+        }
+    }
+
+    /// Lets each time that is read from a text end at its ms, as the times in topics do.
+    pub(super) fn cut_to_ms(&mut self) {
+        self.operands.iter_mut().for_each(Expression::cut_to_ms);
+        match (&mut self.operator, &mut self.operands[..]) {
+            _ if !matches!(self.of, SqlType::Instant | SqlType::LocalTimestamp) => {}
+            (Operator::Constant(value), _) => *value = time::whole_ms(value).map_or(Value::Null, Value::Timestamp),
+            (Operator::Cast, [text]) if text.of.is_text() => *text = text.clone().cast_to(&SqlType::Timestamp),
+            _ => {}
+        }
     }
 
     /// Returns `CASE WHEN test THEN self END`.
@@ -114,8 +139,10 @@ impl Expression {
     }
 
     pub(crate) fn cast_to(self, of: &SqlType) -> Expression {
-        if self.of == *of {
-            return self;
+        let keeps_values = self.of.is_text() && of.is_text()
+            || self.of.is_timestamp() && of.is_timestamp() && *of != SqlType::Timestamp;
+        if self.of == *of || keeps_values && matches!(self.operator, Operator::Column(_) | Operator::Constant(_)) {
+            return Expression { of: of.clone(), ..self };
         }
         Expression { operator: Operator::Cast, of: of.clone(), span: self.span, operands: vec![self] }
     }

@@ -1,9 +1,10 @@
 //! The tree of operators of a `SELECT` that ends.
 
 use crate::bare::ResultColumn;
-use crate::expression::{Expression, SubqueryResult, TextKind};
+use crate::expression::{Expression, SubqueryResult};
 use crate::plan::{Grouping, OutputColumn, PlannedSource, QueryPlan};
 use crate::syntax::tree::{JoinKind, Select, SetOperator, SortOrder};
+use crate::types::SqlType;
 use std::ops::{Range, RangeInclusive};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -13,15 +14,12 @@ pub(crate) struct FiniteStatement {
     /// The subqueries of its expressions. Each stands behind those that it needs.
     pub(super) subqueries: Vec<(FiniteQuery, Arc<SubqueryResult>)>,
     pub(crate) query: FiniteQuery,
-    pub(super) has_times_in_texts: bool,
 }
 
 pub(crate) struct FiniteQuery {
     pub(crate) columns: Vec<ResultColumn>,
     /// The names by which a query around it knows its columns.
     pub(super) plain_names: Vec<String>,
-    /// One for each column.
-    pub(super) text_kinds: Vec<TextKind>,
     pub(super) rows: RowOperator,
     /// The levels of `rows`.
     pub(super) depth: usize,
@@ -37,8 +35,8 @@ pub(super) enum RowOperator {
     Query(Rc<FiniteQuery>),
     /// Runs the right side into memory, and then looks up each row of the left side.
     Join(Box<[RowOperator; 2]>, HashJoin),
-    /// The first operator is not used.
-    Combine(Vec<(SetOperator, RowOperator)>),
+    /// The first operator is not used. The rows of all parts have these types.
+    Combine(Vec<(SetOperator, RowOperator)>, Arc<[SqlType]>),
     Step(Box<RowOperator>, RowStep),
 }
 
@@ -86,8 +84,8 @@ pub(super) enum RowStep {
     Over(Vec<Expression>),
     /// Sorts by the first values, and returns at most so many rows.
     Sort(Vec<SortOrder>, usize),
-    /// Keeps the first row for each combination of the values at these positions.
-    Distinct(Range<usize>),
+    /// Keeps the first row for each combination of the values at these positions, which have these types.
+    Distinct(Range<usize>, Arc<[SqlType]>),
     /// Keeps the rows at these positions.
     Limit(Range<u64>),
     /// Removes so many values from the start.
@@ -124,7 +122,7 @@ impl RowOperator {
             RowOperator::One | RowOperator::Scan(_) | RowOperator::Topology(..) => Vec::new(),
             RowOperator::Query(query) => vec![&query.rows],
             RowOperator::Join(sides, _) => sides.iter().collect(),
-            RowOperator::Combine(parts) => parts.iter().map(|(_, part)| part).collect(),
+            RowOperator::Combine(parts, _) => parts.iter().map(|(_, part)| part).collect(),
             RowOperator::Step(input, _) => vec![input],
         }
     }
@@ -145,14 +143,14 @@ impl RowOperator {
                 "join each pair, with the second side in memory".to_owned()
             }
             RowOperator::Join(..) => "join by equal values, with the second side in memory".to_owned(),
-            RowOperator::Combine(_) => "combine".to_owned(),
+            RowOperator::Combine(..) => "combine".to_owned(),
             RowOperator::Step(_, RowStep::Filter(_)) => "filter".to_owned(),
             RowOperator::Step(_, RowStep::Explode(_)) => "explode".to_owned(),
             RowOperator::Step(_, RowStep::Group(..)) => "group".to_owned(),
             RowOperator::Step(_, RowStep::Over(_)) => "compute OVER, with all rows in memory".to_owned(),
             RowOperator::Step(_, RowStep::Sort(_, usize::MAX)) => "sort, with all rows in memory".to_owned(),
             RowOperator::Step(_, RowStep::Sort(_, count)) => format!("keep the first {count} in the order"),
-            RowOperator::Step(_, RowStep::Distinct(_)) => "remove repeated rows".to_owned(),
+            RowOperator::Step(_, RowStep::Distinct(..)) => "remove repeated rows".to_owned(),
             RowOperator::Step(_, RowStep::Limit(_)) => "limit".to_owned(),
         })
     }

@@ -1,7 +1,7 @@
 //! Between the types of SQL and the schemas of Connect. Fields are matched by their names, so that schemas can evolve.
 
-use crate::types::{Computed, SqlType, as_double, bad, cast, decimal, parse_as};
-use ottla_connector::convert::{MICRO_INSTANT, NANO_INSTANT, PRECISION};
+use crate::types::{Computed, SqlType, as_double, bad, cast, decimal, parse_as, time};
+use ottla_connector::convert::{ANY_JSON, MICRO_INSTANT, NANO_INSTANT, PRECISION};
 use ottla_connector::data::json::in_field;
 use ottla_connector::data::{Field, Logical, Type};
 use ottla_connector::{Schema, Value};
@@ -12,11 +12,11 @@ const PRECISION_DEFAULT: u32 = 64;
 
 /// The names of integers that are times, each with its type and with how many of its units make one of that type.
 const NAMED_TIMES: [(&str, SqlType, i64); 9] = [
-    (MICRO_INSTANT, SqlType::Timestamp, 1000),
-    (NANO_INSTANT, SqlType::Timestamp, 1_000_000),
-    ("io.debezium.time.Timestamp", SqlType::Timestamp, 1),
-    ("io.debezium.time.MicroTimestamp", SqlType::Timestamp, 1000),
-    ("io.debezium.time.NanoTimestamp", SqlType::Timestamp, 1_000_000),
+    (MICRO_INSTANT, SqlType::Instant, 1000),
+    (NANO_INSTANT, SqlType::Instant, 1_000_000),
+    ("io.debezium.time.Timestamp", SqlType::LocalTimestamp, 1),
+    ("io.debezium.time.MicroTimestamp", SqlType::LocalTimestamp, 1000),
+    ("io.debezium.time.NanoTimestamp", SqlType::LocalTimestamp, 1_000_000),
     ("io.debezium.time.Date", SqlType::Date, 1),
     ("io.debezium.time.Time", SqlType::Time, 1),
     ("io.debezium.time.MicroTime", SqlType::Time, 1000),
@@ -28,9 +28,12 @@ fn named_time(schema: &Schema) -> Option<(SqlType, i64)> {
     NAMED_TIMES.iter().find(|(own, ..)| *own == name).map(|(_, of, per_unit)| (of.clone(), *per_unit))
 }
 
-/// Returns a time that is counted in parts of a ms, without those parts.
+/// Returns a time that is counted in parts of a ms, with as many of those parts as its type keeps.
 pub(super) fn in_ms(number: i64, per_ms: i64, to: &SqlType) -> Computed<Value> {
-    of_integer(number.div_euclid(per_ms), to).ok_or_else(|| bad(format!("the number does not fit {to}")))
+    let micros = || (i128::from(number) * time::MICROS_PER_MS).div_euclid(per_ms.into());
+    let value =
+        if to.is_timestamp() { time::of_micros(micros(), to) } else { of_integer(number.div_euclid(per_ms), to) };
+    value.ok_or_else(|| bad(format!("the number does not fit {to}")))
 }
 
 /// Turns each named time into a value of its type, so that a column of any type reads it in ms.
@@ -42,13 +45,14 @@ pub(super) fn convert_times(value: &mut Value, schema: &Schema) -> Computed<()> 
         (Value::Array(all), Type::Array(items)) => all.iter_mut().try_for_each(|item| convert_times(item, items)),
         (Value::Map(all), Type::Map(_, items)) => all.iter_mut().try_for_each(|(_, item)| convert_times(item, items)),
         (Value::Int64(number), _) => match named_time(schema) {
-            Some((of, per_ms)) => in_ms(*number, per_ms, &of).map(|time| *value = time),
+            Some((of, per_ms)) => in_ms(*number, per_ms, &of.declarable()).map(|time| *value = time),
             None => Ok(()),
         },
         _ => Ok(()),
     }
 }
 
+/// Returns the exact type of a schema. A declared column has [`SqlType::declarable`] of it.
 pub(crate) fn sql_type(schema: &Schema) -> SqlType {
     if let Some((of, _)) = named_time(schema) {
         return of;
@@ -67,7 +71,11 @@ pub(crate) fn sql_type(schema: &Schema) -> SqlType {
         (None, Type::Int8 | Type::Int16 | Type::Int32) => SqlType::Integer,
         (None, Type::Int64) => SqlType::BigInt,
         (None, Type::Float32 | Type::Float64) => SqlType::Double,
-        (None, Type::String) => SqlType::String,
+        (None, Type::String) => match schema.name.as_deref() {
+            Some(ANY_JSON) => SqlType::Json { has_times: false },
+            Some("io.debezium.time.ZonedTimestamp") => SqlType::TimeText,
+            _ => SqlType::String,
+        },
         (None, Type::Bytes) => SqlType::Bytes,
         (None, Type::Array(items)) => SqlType::array(sql_type(items)),
         (None, Type::Map(keys, values)) => SqlType::map(sql_type(keys), sql_type(values)),
@@ -86,11 +94,13 @@ pub(super) fn connect_schema(of: &SqlType, name: Option<&str>) -> Schema {
         SqlType::Integer => Schema::of(Type::Int32),
         SqlType::BigInt | SqlType::Interval => Schema::of(Type::Int64),
         SqlType::Double => Schema::of(Type::Float64),
-        SqlType::Null | SqlType::String => Schema::of(Type::String),
+        SqlType::Null | SqlType::String | SqlType::TimeText | SqlType::Json { .. } | SqlType::JsonOrText { .. } => {
+            Schema::of(Type::String)
+        }
         SqlType::Bytes => Schema::of(Type::Bytes),
         SqlType::Date => Logical::Date.into(),
         SqlType::Time => Logical::Time.into(),
-        SqlType::Timestamp => Logical::Timestamp.into(),
+        SqlType::Timestamp | SqlType::Instant | SqlType::LocalTimestamp => Logical::Timestamp.into(),
         SqlType::Decimal { precision, scale } => {
             let mut schema = Schema::from(Logical::Decimal(scale.cast_signed()));
             schema.parameters.push((PRECISION.to_owned(), precision.to_string()));
@@ -155,7 +165,11 @@ pub(super) fn import(value: Value, schema: Option<&Schema>, to: &SqlType) -> Com
         }
         (value, _) => match (value.as_i64(), schema.filter(|_| to.is_temporal()).and_then(named_time)) {
             (Some(number), Some((of, per_ms))) if !matches!(value, Value::Timestamp(_) | Value::Time(_)) => {
-                import_single(in_ms(number, per_ms, &of)?, to)?
+                if of.is_timestamp() && to.is_timestamp() {
+                    in_ms(number, per_ms, to)?
+                } else {
+                    import_single(in_ms(number, per_ms, &of.declarable())?, to)?
+                }
             }
             _ => import_single(value, to)?,
         },
@@ -164,19 +178,19 @@ pub(super) fn import(value: Value, schema: Option<&Schema>, to: &SqlType) -> Com
 
 fn import_single(value: Value, to: &SqlType) -> Computed<Value> {
     let converted = match (&value, to) {
-        (Value::Null, _)
-        | (Value::String(_), SqlType::String)
-        | (Value::Boolean(_), SqlType::Boolean)
-        | (Value::Bytes(_), SqlType::Bytes) => return Ok(value),
+        (Value::String(_), _) if to.is_text() => return Ok(value),
+        (Value::Null, _) | (Value::Boolean(_), SqlType::Boolean) | (Value::Bytes(_), SqlType::Bytes) => {
+            return Ok(value);
+        }
         (Value::Array(_) | Value::Map(_) | Value::Struct(_) | Value::Bytes(_), _) => None,
         (Value::Float32(number), _) => return import_single(Value::Float64((*number).into()), to),
         (Value::String(text), _) if to.is_temporal() => return parse_as(text, to),
-        (_, SqlType::String) => Some(Value::String(to.text(&value))),
+        _ if to.is_text() => Some(Value::String(to.text(&value))),
         (_, SqlType::Double) => as_double(&value).map(Value::Float64),
         (_, SqlType::Decimal { precision, scale }) => {
             decimal::of_value(&value).map(|it| decimal::fit_exactly(&it, *precision, *scale)).transpose()?
         }
-        (Value::Date(_), SqlType::Timestamp) => return cast(&value, &SqlType::Date, to),
+        (Value::Date(_), _) if to.is_timestamp() => return cast(&value, &SqlType::Date, to),
         (Value::Decimal(number), _) if number.scale() == 0 => {
             number.unscaled().try_into().ok().and_then(|it| of_integer(it, to))
         }
@@ -192,7 +206,7 @@ pub(super) fn of_integer(number: i64, to: &SqlType) -> Option<Value> {
         SqlType::BigInt => Some(Value::Int64(number)),
         SqlType::Date => number.try_into().ok().map(Value::Date),
         SqlType::Time => number.try_into().ok().filter(|ms| (0..86_400_000).contains(ms)).map(Value::Time),
-        SqlType::Timestamp => Some(Value::Timestamp(number)),
+        _ if to.is_timestamp() => Some(Value::Timestamp(number)),
         _ => None,
     }
 }
@@ -239,9 +253,10 @@ pub(super) fn export(value: Value, of: &SqlType, to: &Schema) -> Computed<Value>
         (value, _, Type::Int16) => narrow(value.as_i64().and_then(|it| it.try_into().ok()).map(Value::Int16))?,
         (value, _, Type::Float32) => narrow(as_double(&value).map(|number| Value::Float32(number as f32)))?,
         (value, _, kind) => match named_time(to) {
-            None => import_single(value, &sql_type(to))?,
+            None => import_single(value, &sql_type(to).declarable())?,
             Some((own, per_ms)) => {
-                let (value, per_ms) = if of.is_temporal() { (import_single(value, &own)?, per_ms) } else { (value, 1) };
+                let (value, per_ms) =
+                    if of.is_temporal() { (import_single(value, &own.declarable())?, per_ms) } else { (value, 1) };
                 let integers = if *kind == Type::Int32 { SqlType::Integer } else { SqlType::BigInt };
                 narrow(value.as_i64().and_then(|it| of_integer(it.checked_mul(per_ms)?, &integers)))?
             }

@@ -177,6 +177,11 @@ impl PartLayout {
         }
     }
 
+    /// Gives the columns the types that a statement can declare.
+    pub(crate) fn make_declarable(&mut self) {
+        self.columns.iter_mut().for_each(|(_, of)| *of = of.declarable());
+    }
+
     /// Returns the schema that holds exactly these columns.
     pub(crate) fn definition(&self) -> Result<Definition, CodecError> {
         let PartEncoding { format, full_name, .. } = &self.encoding;

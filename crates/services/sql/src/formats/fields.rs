@@ -22,7 +22,7 @@ fn is_verbatim(schema: &Schema, of: &SqlType) -> bool {
             | (Type::Int32, SqlType::Integer)
             | (Type::Int64, SqlType::BigInt)
             | (Type::Float64, SqlType::Double)
-            | (Type::String, SqlType::String)
+            | (Type::String, SqlType::String | SqlType::TimeText)
             | (Type::Bytes, SqlType::Bytes)
     );
     is_same_type && schema.name.is_none()

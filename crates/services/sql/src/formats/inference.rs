@@ -32,8 +32,10 @@ fn inferred(samples: &[&Json], depth: usize) -> SqlType {
         SqlType::array(inferred(&Vec::from_iter(present.iter().filter_map(|it| it.as_array()).flatten()), depth + 1))
     } else if are_all(Json::is_object) && depth < INFERRED_DEPTH_MAX {
         of_objects(&present, depth + 1)
+    } else if are_all(Json::is_string) {
+        SqlType::TimeText
     } else {
-        SqlType::String
+        SqlType::JsonOrText { has_times: true }
     }
 }
 
@@ -53,7 +55,7 @@ fn of_objects(objects: &[&Json], depth: usize) -> SqlType {
 /// Returns a type in which `STRING` stands for each part without a sample.
 pub(crate) fn with_texts_for_unsampled(of: &SqlType) -> SqlType {
     match of {
-        SqlType::Null => SqlType::String,
+        SqlType::Null => SqlType::TimeText,
         SqlType::Array(items) => SqlType::array(with_texts_for_unsampled(items)),
         SqlType::Map(keys, values) => SqlType::map((**keys).clone(), with_texts_for_unsampled(values)),
         SqlType::Struct(all) => {

@@ -58,7 +58,7 @@ pub(crate) fn has_unknown_field(json: &str, of: &SqlType) -> bool {
 
 /// Returns whether a type has a text for a part of some JSON that is no string.
 pub(crate) fn is_read_as_text(json: &str, of: &SqlType) -> bool {
-    has_leaf(json, of, |json, of| of == Some(&SqlType::String) && !json.starts_with('"'))
+    has_leaf(json, of, |json, of| of.is_some_and(|of| of.is_text() && !of.has_json()) && !json.starts_with('"'))
 }
 
 /// Looks at each part that is not null and that its type does not take apart. A field that the type lacks has no type.
@@ -104,7 +104,7 @@ fn single(json: &str, to: &SqlType) -> Computed<Option<Value>> {
     let number = text.as_deref().unwrap_or(json);
     let exact = || number.parse::<Decimal>().ok();
     Ok(match (to, &text) {
-        (SqlType::String, _) => Some(Value::String(text.map_or_else(|| compact(json), Cow::into_owned))),
+        _ if to.is_text() => Some(Value::String(text.map_or_else(|| compact(json), Cow::into_owned))),
         (SqlType::BigInt, None) if let Ok(number) = json.parse() => Some(Value::Int64(number)),
         (SqlType::Boolean, _) => number.parse().ok().map(Value::Boolean),
         (SqlType::Bytes, _) => text.and_then(|text| BASE64_STANDARD.decode(&*text).ok()).map(Value::Bytes),

@@ -6,7 +6,7 @@ use ottla_connector::Value;
 
 pub(super) fn read(bytes: &[u8], to: &SqlType) -> Computed<Value> {
     let value = match to {
-        SqlType::String => str::from_utf8(bytes).ok().map(|text| Value::String(text.to_owned())),
+        _ if to.is_text() => str::from_utf8(bytes).ok().map(|text| Value::String(text.to_owned())),
         SqlType::Bytes => Some(Value::Bytes(bytes.to_vec())),
         SqlType::Double => bytes.try_into().ok().map(|bytes| Value::Float64(f64::from_be_bytes(bytes))),
         SqlType::BigInt | SqlType::Timestamp => {

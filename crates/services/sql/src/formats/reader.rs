@@ -38,6 +38,8 @@ pub(crate) struct PartReader {
     wanted: Vec<usize>,
     /// The type of the whole key or value, with only the wanted columns.
     read_as: SqlType,
+    /// Whether no wanted column keeps microseconds.
+    has_only_ms: bool,
     schemas: Arc<dyn SchemaStore>,
     /// The key is None for a format whose records name no schema.
     known: BTreeMap<Option<SchemaId>, Box<dyn PayloadReader>>,
@@ -68,6 +70,7 @@ impl PartReader {
             part,
             layout: layout.clone(),
             wanted,
+            has_only_ms: !read_as.contains(|of| matches!(of, SqlType::Instant | SqlType::LocalTimestamp)),
             read_as,
             schemas: schemas.clone(),
             known: BTreeMap::new(),
@@ -163,7 +166,7 @@ impl PartReader {
         }
         let newest = self.newest.get().and_then(Option::as_ref).filter(|_| own_id.is_some());
         // A timestamp of Protobuf is a message. Unlike one of Avro, it has no integer that a column could ask for.
-        if let Some(schema) = schema.as_deref().filter(|_| format.is_always_wrapped()) {
+        if let Some(schema) = schema.as_deref().filter(|_| format.is_always_wrapped() && self.has_only_ms) {
             convert_times(&mut value, schema)?;
         }
         if let (None, Some(schema), SqlType::Struct(columns), Value::Struct(values)) =

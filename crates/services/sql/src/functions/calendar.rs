@@ -1,22 +1,33 @@
 //! PostgreSQL's functions of timestamps. Without the name of a zone, they use UTC.
 
 use super::Arguments;
-use super::FunctionBody::Strict;
+use super::FunctionBody::{ByZone, Strict};
+use super::call::outside_calendar;
 use super::times::{now_ms, zone};
-use crate::types::time::{DAY_MS, instant_in};
+use crate::types::time::{self, DAY_MS, MICROS_PER_MS, micros_in};
 use crate::types::{Computed, SqlType, bad};
+use jiff::Span;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
-use jiff::{Span, Timestamp};
 use ottla_connector::Value;
-use ottla_connector::data::BadRecord;
 
-/// The units of a fixed length.
-const LENGTHS: [(&str, i64); 5] =
-    [("millisecond", 1), ("second", 1000), ("minute", 60_000), ("hour", 3_600_000), ("day", DAY_MS)];
+const SECOND: i128 = 1_000_000;
+const MINUTE: i128 = 60 * SECOND;
+const HOUR: i128 = 60 * MINUTE;
+const DAY: i128 = 24 * HOUR;
+
+/// The units of a fixed length, in microseconds.
+const LENGTHS: [(&str, i128); 6] = [
+    ("microsecond", 1),
+    ("millisecond", MICROS_PER_MS),
+    ("second", SECOND),
+    ("minute", MINUTE),
+    ("hour", HOUR),
+    ("day", DAY),
+];
 
 /// The parts of a pattern of `TO_CHAR`, the longer ones first, each with its format for `strftime`.
-const PATTERNS: [(&str, &str); 20] = [
+const PATTERNS: [(&str, &str); 21] = [
     ("YYYY", "%Y"),
     ("IYYY", "%G"),
     ("HH24", "%H"),
@@ -35,6 +46,7 @@ const PATTERNS: [(&str, &str); 20] = [
     ("MI", "%M"),
     ("SS", "%S"),
     ("MS", "%3f"),
+    ("US", "%6f"),
     ("AM", "%p"),
     ("IW", "%V"),
 ];
@@ -44,14 +56,14 @@ functions! {
         "NOW() > TIMESTAMP '2020-01-01'" => "true", Strict(|_| Ok(Value::Timestamp(now_ms())));
     "DATE_TRUNC" "STRING, TIMESTAMP -> TIMESTAMP" "Returns the start of the `'second'`, `'minute'`, `'hour'`, `'day'`, `'week'`, `'month'`, `'quarter'` or `'year'`."
         "DATE_TRUNC('month', TIMESTAMP '2026-12-23T14:00')" => r#""2026-12-01T00:00:00.000""#,
-        Strict(|it| truncated(it.text(0), it.integer(1)).map(Value::Timestamp));
+        Strict(|it| it.time_result(Some(truncated(it.text(0), it.micros(1))?)));
     "DATE_PART" "STRING, TIMESTAMP -> DOUBLE | STRING, INTERVAL -> DOUBLE | STRING, TIME -> DOUBLE"
         "Returns such a unit, `'dow'`, `'isodow'`, `'doy'`, or the seconds for `'epoch'`. `EXTRACT(unit FROM time)` is the same."
-        "DATE_PART('hour', TIMESTAMP '2026-12-23T14:00')" => "14", Strict(|it| part(it.text(0), it.integer(1), &it.site.types[1]).map(Value::Float64));
+        "DATE_PART('hour', TIMESTAMP '2026-12-23T14:00')" => "14", Strict(|it| part(it.text(0), it.micros(1), &it.site.types[1]).map(Value::Float64));
     "DATE_BIN" "INTERVAL, TIMESTAMP, [TIMESTAMP] -> TIMESTAMP" "Returns the start of the interval with a time, counted from 1970 or from the third argument."
         "DATE_BIN(INTERVAL '15 minutes', TIMESTAMP '2026-12-23T14:20')" => r#""2026-12-23T14:15:00.000""#, Strict(binned);
     "DATE" "TIMESTAMP -> DATE" "Returns the day of a timestamp." "DATE('2026-12-23T14:00')" => r#""2026-12-23""#,
-        Strict(|it| it.integer(0).div_euclid(DAY_MS).try_into().map(Value::Date).map_err(|_| outside()));
+        Strict(|it| it.integer(0).div_euclid(DAY_MS).try_into().map(Value::Date).map_err(|_| outside_calendar()));
     "MAKE_DATE" "BIGINT, BIGINT, BIGINT -> DATE" "Returns the date with a year, a month and a day." "MAKE_DATE(2026, 12, 23)" => r#""2026-12-23""#,
         Strict(|it| date_of_parts(it).map(Value::Date).ok_or_else(|| bad("there is no such date")));
     "ADD_MONTHS" "TIMESTAMP, INT -> TIMESTAMP" "Adds months. A day that the month lacks becomes its last day."
@@ -59,12 +71,14 @@ functions! {
     "TO_TIMESTAMP" "DOUBLE -> TIMESTAMP" "Returns the timestamp of seconds since 1970." "TO_TIMESTAMP(1.5)" => r#""1970-01-01T00:00:01.500""#,
         Strict(of_seconds);
     "TO_CHAR" "TIMESTAMP, STRING -> STRING" "Writes a timestamp with a pattern of PostgreSQL." "TO_CHAR(DATE '2026-12-23', 'Dy, YYYY-MM')"
-        => r#""Wed, 2026-12""#, Strict(|it| formatted(it.integer(0), it.text(1)).map(Value::String));
-    "AT_TIME_ZONE" "TIMESTAMP, STRING -> TIMESTAMP" "Returns what the clocks of a zone show at a time. `time AT TIME ZONE zone` is the same."
+        => r#""Wed, 2026-12""#, Strict(|it| formatted(it.micros(0), it.text(1)).map(Value::String));
+    "TIMEZONE" "STRING, TIMESTAMP -> TIMESTAMP" "Is `time AT TIME ZONE zone`: `FROM_TIME_ZONE` for a local timestamp, and otherwise `AT_TIME_ZONE`."
+        "TIMEZONE('-05:00', TIMESTAMPTZ '2026-12-23T12:00Z')" => r#""2026-12-23T07:00:00.000""#, ByZone;
+    "AT_TIME_ZONE" "TIMESTAMP, STRING -> LOCAL TIMESTAMP" "Returns what the clocks of a zone show at a time."
         "AT_TIME_ZONE(TIMESTAMP '2026-12-23T12:00', '-05:00')" => r#""2026-12-23T07:00:00.000""#,
-        Strict(|it| instant(on_clocks(it.integer(0), &zone(it, 1)?)?).map(Value::Timestamp));
-    "FROM_TIME_ZONE" "TIMESTAMP, STRING -> TIMESTAMP" "Returns the time at which the clocks of a zone show a timestamp. `TIMESTAMP '…' AT TIME ZONE zone` is the same."
-        "FROM_TIME_ZONE(TIMESTAMP '2026-12-23T12:00', '-05:00')" => r#""2026-12-23T17:00:00.000""#, Strict(from_clocks);
+        Strict(|it| it.time_result(to_clocks(it.micros(0), &zone(it, 1)?)));
+    "FROM_TIME_ZONE" "TIMESTAMP, STRING -> TIMESTAMPTZ" "Returns the time at which the clocks of a zone show a timestamp."
+        "FROM_TIME_ZONE(TIMESTAMP '2026-12-23T12:00', '-05:00')" => r#""2026-12-23T17:00:00.000""#, Strict(|it| it.time_result(from_clocks(it.micros(0), &zone(it, 1)?)));
 }
 
 /// Checks a unit or a pattern that is a literal. A wrong one would fail every record.
@@ -86,60 +100,61 @@ fn singular(unit: &str) -> String {
     unit.trim_end_matches(['s', 'S']).to_lowercase()
 }
 
-fn outside() -> BadRecord {
-    bad("the time is outside of the calendar")
+fn in_utc(micros: i128) -> Computed<DateTime> {
+    time::on_clocks(micros, &TimeZone::UTC).ok_or_else(outside_calendar)
 }
 
-fn on_clocks(ms: i64, zone: &TimeZone) -> Computed<DateTime> {
-    Timestamp::from_millisecond(ms).map(|time| zone.to_datetime(time)).map_err(|_| outside())
+fn instant(time: DateTime) -> Computed<i128> {
+    micros_in(time, &TimeZone::UTC).ok_or_else(outside_calendar)
 }
 
-fn instant(time: DateTime) -> Computed<i64> {
-    instant_in(time, &TimeZone::UTC).ok_or_else(outside)
+pub(super) fn to_clocks(micros: i128, zone: &TimeZone) -> Option<i128> {
+    micros_in(time::on_clocks(micros, zone)?, &TimeZone::UTC)
 }
 
 /// As in PostgreSQL, a time that the clocks skip or show twice is the later one.
-fn from_clocks(arguments: &Arguments<'_>) -> Computed<Value> {
-    let time = zone(arguments, 1)?.to_ambiguous_timestamp(on_clocks(arguments.integer(0), &TimeZone::UTC)?).later();
-    time.map(|time| Value::Timestamp(time.as_millisecond())).map_err(|_| outside())
+fn from_clocks(micros: i128, zone: &TimeZone) -> Option<i128> {
+    Some(zone.to_ambiguous_timestamp(in_utc(micros).ok()?).later().ok()?.as_microsecond().into())
 }
 
 fn date_of_parts(arguments: &Arguments<'_>) -> Option<i32> {
     let year = i16::try_from(arguments.integer(0)).ok().filter(|year| *year > 0)?;
     let date = Date::new(year, arguments.integer(1).try_into().ok()?, arguments.integer(2).try_into().ok()?).ok()?;
-    (instant(date.into()).ok()? / DAY_MS).try_into().ok()
+    (instant(date.into()).ok()? / DAY).try_into().ok()
 }
 
-fn truncated(unit: &str, ms: i64) -> Computed<i64> {
+fn truncated(unit: &str, micros: i128) -> Computed<i128> {
     let unit = singular(unit);
-    let date = on_clocks(ms, &TimeZone::UTC)?.date();
+    let date = in_utc(micros)?.date();
     if let Some((_, length)) = LENGTHS.iter().find(|(name, _)| *name == unit) {
-        return Ok(ms - ms.rem_euclid(*length));
+        return Ok(micros - micros.rem_euclid(*length));
     }
     let month = match unit.as_str() {
-        "week" => return Ok(instant(date.into())? - DAY_MS * i64::from(date.weekday().to_monday_zero_offset())),
+        "week" => return Ok(instant(date.into())? - DAY * i128::from(date.weekday().to_monday_zero_offset())),
         "month" => date.month(),
         "quarter" => (date.month() - 1) / 3 * 3 + 1,
         "year" => 1,
         _ => return Err(bad("the unit is second, minute, hour, day, week, month, quarter or year")),
     };
-    instant(Date::new(date.year(), month, 1).map_err(|_| outside())?.into())
+    instant(Date::new(date.year(), month, 1).map_err(|_| outside_calendar())?.into())
 }
 
-fn part(unit: &str, ms: i64, of: &SqlType) -> Computed<f64> {
-    let is_instant = *of == SqlType::Timestamp;
-    let of_day = if is_instant { ms.rem_euclid(DAY_MS) } else { ms % DAY_MS };
+fn part(unit: &str, micros: i128, of: &SqlType) -> Computed<f64> {
+    let is_instant = of.is_timestamp();
+    let of_day = if is_instant { micros.rem_euclid(DAY) } else { micros % DAY };
     Ok(match singular(unit).as_str() {
-        "epoch" => ms as f64 / 1000.0,
-        "millisecond" => (of_day % 60_000) as f64,
-        "second" => (of_day % 60_000) as f64 / 1000.0,
-        "minute" => (of_day / 60_000 % 60) as f64,
-        "hour" => (of_day / 3_600_000) as f64,
-        "day" if !is_instant => (ms / DAY_MS) as f64,
+        "epoch" if micros % MICROS_PER_MS == 0 => (micros / MICROS_PER_MS) as f64 / 1000.0,
+        "epoch" => micros as f64 / SECOND as f64,
+        "microsecond" => (of_day % MINUTE) as f64,
+        "millisecond" => (of_day % MINUTE / MICROS_PER_MS) as f64,
+        "second" => (of_day % MINUTE) as f64 / SECOND as f64,
+        "minute" => (of_day / MINUTE % 60) as f64,
+        "hour" => (of_day / HOUR) as f64,
+        "day" if !is_instant => (micros / DAY) as f64,
         _ if !is_instant => {
             return Err(bad(format!("the unit of a value of {of} is epoch, second, minute, hour or day")));
         }
-        unit => of_date(unit, on_clocks(ms, &TimeZone::UTC)?.date())?.into(),
+        unit => of_date(unit, in_utc(micros)?.date())?.into(),
     })
 }
 
@@ -162,24 +177,27 @@ fn of_date(unit: &str, date: Date) -> Computed<i16> {
 }
 
 fn binned(arguments: &Arguments<'_>) -> Computed<Value> {
-    let length @ 1.. = arguments.integer(0) else { return Err(bad("the interval must be longer than 0")) };
-    let since_origin = arguments.integer(1).checked_sub(arguments.integer(2)).ok_or_else(outside)?;
-    arguments.integer(1).checked_sub(since_origin.rem_euclid(length)).map(Value::Timestamp).ok_or_else(outside)
+    let length @ 1.. = arguments.micros(0) else { return Err(bad("the interval must be longer than 0")) };
+    let since_origin = arguments.micros(1) - arguments.micros(2);
+    arguments.time_result(Some(arguments.micros(1) - since_origin.rem_euclid(length)))
 }
 
 fn with_months(arguments: &Arguments<'_>) -> Computed<Value> {
-    let time = on_clocks(arguments.integer(0), &TimeZone::UTC)?;
-    let later = Span::new().try_months(arguments.integer(1)).and_then(|months| time.checked_add(months));
-    instant(later.map_err(|_| outside())?).map(Value::Timestamp)
+    arguments.time_result(months_later(arguments.micros(0), arguments.integer(1)))
+}
+
+fn months_later(micros: i128, months: i64) -> Option<i128> {
+    instant(in_utc(micros).ok()?.checked_add(Span::new().try_months(months).ok()?).ok()?).ok()
 }
 
 fn of_seconds(arguments: &Arguments<'_>) -> Computed<Value> {
-    let ms = Some(arguments.double(0) * 1000.0).filter(|ms| ms.is_finite()).ok_or_else(outside)?.round() as i64;
-    on_clocks(ms, &TimeZone::UTC).map(|_| Value::Timestamp(ms))
+    let ms =
+        Some(arguments.double(0) * 1000.0).filter(|ms| ms.is_finite()).ok_or_else(outside_calendar)?.round() as i64;
+    in_utc(i128::from(ms) * MICROS_PER_MS).map(|_| Value::Timestamp(ms))
 }
 
-fn formatted(ms: i64, pattern: &str) -> Computed<String> {
-    let time = on_clocks(ms, &TimeZone::UTC)?;
+fn formatted(micros: i128, pattern: &str) -> Computed<String> {
+    let time = in_utc(micros)?;
     let mut text = String::new();
     let mut rest = pattern;
     while let Some(first) = rest.chars().next() {

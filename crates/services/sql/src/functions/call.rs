@@ -2,8 +2,9 @@
 
 use super::SqlFunction;
 use crate::syntax::tree::SortOrder;
-use crate::types::{Computed, GroupKey, SqlType, as_double, compare, compare_by_time};
+use crate::types::{Computed, GroupKey, SqlType, as_double, bad, compare, compare_by_time, time};
 use ottla_connector::Value;
+use ottla_connector::data::BadRecord;
 use parking_lot::Mutex;
 use std::any::Any;
 use std::borrow::Cow;
@@ -17,13 +18,13 @@ type CompiledText = (String, Arc<dyn Any + Send + Sync>);
 pub(crate) struct CallSite {
     pub(crate) function: &'static SqlFunction,
     /// The types of the arguments that are computed for each row.
-    pub(super) types: Vec<SqlType>,
+    pub(super) types: Arc<[SqlType]>,
     pub(super) result: SqlType,
     /// The arguments that have to be literals.
     pub(super) literals: Vec<Value>,
     pub(crate) modifiers: AggregateModifiers,
-    /// Whether its texts may be times from plain JSON.
-    pub(crate) has_times_in_texts: bool,
+    /// The order of the values of those types.
+    order: fn(&Value, &Value) -> Ordering,
     /// The last pattern. Lock order: a leaf.
     compiled: Mutex<Option<CompiledText>>,
 }
@@ -53,18 +54,18 @@ impl CallSite {
     ) -> Self {
         CallSite {
             function,
-            types,
+            order: if types.iter().any(|of| of.contains(SqlType::has_times)) { compare_by_time } else { compare },
+            types: types.into(),
             result,
             literals,
             modifiers: AggregateModifiers::default(),
-            has_times_in_texts: false,
             compiled: Mutex::default(),
         }
     }
 
     /// Orders two values as the comparisons of its query do.
     pub(super) fn compare(&self, left: &Value, right: &Value) -> Ordering {
-        if self.has_times_in_texts { compare_by_time(left, right) } else { compare(left, right) }
+        (self.order)(left, right)
     }
 
     pub(super) fn is_same(&self, left: &Value, right: &Value) -> bool {
@@ -72,7 +73,7 @@ impl CallSite {
     }
 
     pub(crate) fn group_key(&self, values: Vec<Value>) -> GroupKey {
-        GroupKey { values, has_times_in_texts: self.has_times_in_texts }
+        GroupKey { values, types: self.types.clone() }
     }
 
     /// Returns the number of values or parts that the call asks for.
@@ -134,7 +135,17 @@ impl<'a> Arguments<'a> {
     }
 
     pub(super) fn integer_or(&self, at: usize, default: i64) -> i64 {
-        self.value(at).as_i64().unwrap_or(default)
+        self.value(at).as_i64().or_else(|| time::whole_ms(self.value(at))).unwrap_or(default)
+    }
+
+    /// Returns the microseconds of an interval or a time.
+    pub(super) fn micros(&self, at: usize) -> i128 {
+        time::micros(self.value(at)).unwrap_or(0)
+    }
+
+    /// Returns an interval or a timestamp as the type of the result.
+    pub(super) fn time_result(&self, micros: Option<i128>) -> Computed<Value> {
+        micros.and_then(|micros| time::of_micros(micros, &self.site.result)).ok_or_else(outside_calendar)
     }
 
     pub(super) fn double(&self, at: usize) -> f64 {
@@ -167,12 +178,16 @@ impl<'a> Arguments<'a> {
     }
 }
 
+pub(super) fn outside_calendar() -> BadRecord {
+    bad("the time is outside of the calendar")
+}
+
 /// The most bytes or items of a value that a function makes longer than its arguments.
 const LENGTH_MAX: usize = 1 << 20;
 
 /// Checks the length of a result before it is built.
 pub(super) fn limited(length: usize) -> Computed<usize> {
-    let too_long = || crate::types::bad(format!("the result is longer than {LENGTH_MAX}"));
+    let too_long = || bad(format!("the result is longer than {LENGTH_MAX}"));
     Some(length).filter(|length| *length <= LENGTH_MAX).ok_or_else(too_long)
 }
 

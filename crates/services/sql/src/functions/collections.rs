@@ -3,7 +3,7 @@
 use super::FunctionBody::{Lambdas, Lenient, Rows, Strict};
 use super::call::{count, limited, string};
 use super::{Arguments, LambdaUse};
-use crate::types::{Computed, SqlType, bad, compare, is_same};
+use crate::types::{Computed, SqlType, bad, compare, is_same, time};
 use ottla_connector::Value;
 
 /// `CUBE_EXPLODE` makes two rows to the power of this.
@@ -72,7 +72,7 @@ functions! {
         Strict(series_in_any_direction);
     "SERIES" "TIMESTAMP, TIMESTAMP, INTERVAL -> ARRAY<TIMESTAMP> | INT, INT, [INT] -> ARRAY<INT> | BIGINT, BIGINT, [BIGINT] -> ARRAY<BIGINT>"
         "Is `GENERATE_SERIES` in `FROM`. It also takes times, and is empty if the step leads away from the second argument." "SERIES(3, 1)" => "[]",
-        Strict(|it| series(it, it.integer_or(2, 1)));
+        Strict(|it| if it.site.types[0].is_timestamp() { time_series(it) } else { series(it, it.integer_or(2, 1)) });
     "MAP_KEYS" "MAP<K, V> -> ARRAY<K>" "Returns the keys." "MAP_KEYS(MAP('a' := 1))" => r#"["a"]"#,
         Strict(|it| Ok(Value::Array(it.entries(0).iter().map(|(key, _)| key.clone()).collect())));
     "MAP_VALUES" "MAP<K, V> -> ARRAY<V>" "Returns the values." "MAP_VALUES(MAP('a' := 1))" => "[1]",
@@ -200,18 +200,27 @@ fn series_in_any_direction(arguments: &Arguments<'_>) -> Computed<Value> {
     series(arguments, step)
 }
 
+/// Returns the number of steps that do not pass the end, with the start as the first.
+fn series_length(distance: i128, step: i128) -> Computed<usize> {
+    match step {
+        0 => Err(bad("the step is 0")),
+        _ if distance * step.signum() < 0 => Ok(0),
+        _ => limited(usize::try_from(distance / step + 1).unwrap_or(usize::MAX)),
+    }
+}
+
+fn time_series(arguments: &Arguments<'_>) -> Computed<Value> {
+    let [first, last, step] = [0, 1, 2].map(|at| arguments.micros(at));
+    let SqlType::Array(of) = &arguments.site.result else { return Ok(Value::Null) };
+    let times = (0..series_length(last - first, step)?).filter_map(|at| time::of_micros(first + step * at as i128, of));
+    Ok(Value::Array(times.collect()))
+}
+
 fn series(arguments: &Arguments<'_>, step: i64) -> Computed<Value> {
     let [first, last, step] = [arguments.integer(0), arguments.integer(1), step].map(i128::from);
-    if step == 0 {
-        return Err(bad("the step is 0"));
-    }
-    if (last - first) * step.signum() < 0 {
-        return Ok(Value::Array(Vec::new()));
-    }
-    let length = limited(usize::try_from((last - first) / step + 1).unwrap_or(usize::MAX))?;
+    let length = series_length(last - first, step)?;
     let number = |at: usize| match arguments.value(0) {
         Value::Int32(_) => Value::Int32((first + step * at as i128) as i32),
-        Value::Timestamp(_) => Value::Timestamp((first + step * at as i128) as i64),
         _ => Value::Int64((first + step * at as i128) as i64),
     };
     Ok(Value::Array((0..length).map(number).collect()))

@@ -14,30 +14,30 @@ functions! {
     "EXTRACTJSONFIELD" "STRING, STRING -> STRING"
         "Returns the part at a path such as `$.a.b[0]`: a string without its quotes, and anything else as JSON."
         r#"EXTRACTJSONFIELD('{"a": {"b": [7]}}', '$.a.b[0]')"# => r#""7""#, Strict(extracted);
-    "JSON_EXTRACT_PATH" "STRING, [STRING...] -> STRING" "Returns the JSON at a path of names and zero-based positions, as the operator `->` does."
+    "JSON_EXTRACT_PATH" "STRING, [STRING...] -> JSON" "Returns the JSON at a path of names and zero-based positions, as the operator `->` does."
         r#"JSON_EXTRACT_PATH('{"a": ["x"]}', 'a', '0')"# => r#""\"x\"""#, Strict(|it| Ok(at_steps(it)?.map_or(Value::Null, string)));
     "JSON_EXTRACT_PATH_TEXT" "STRING, STRING... -> STRING" "Like `JSON_EXTRACT_PATH`, with a string as its text and JSON's null as `NULL`, as the operator `->>` does."
         r#"JSON_EXTRACT_PATH_TEXT('{"a": "x"}', 'a')"# => r#""x""#,
         Strict(|it| Ok(at_steps(it)?.filter(|json| *json != "null").map_or(Value::Null, as_text)));
     "IS_JSON_STRING" "STRING -> BOOLEAN" "Returns whether a text is JSON." "IS_JSON_STRING('[1')" => "false",
         Lenient(|it| Ok(Value::Boolean(checked(it.text(0)).is_ok())));
-    "TO_JSON_STRING" "ANY -> STRING" "Returns any value as JSON." "TO_JSON_STRING(ARRAY[1, 2])" => r#""[1,2]""#,
+    "TO_JSON_STRING" "ANY -> JSON" "Returns any value as JSON." "TO_JSON_STRING(ARRAY[1, 2])" => r#""[1,2]""#,
         Lenient(|it| Ok(string(it.site.types[0].json(it.value(0)))));
-    "JSON_EMBED" "STRING -> STRING | ARRAY<STRING> -> STRING" "Like `TO_JSON_STRING`, but a text that is JSON stays as it is."
-        "JSON_EMBED(ARRAY['[1]', 'a'])" => r#""[[1],\"a\"]""#, Strict(|it| Ok(string(embedded(it.value(0)))));
-    "JSON_BUILD_OBJECT" "[ANY...] -> STRING" "Returns an object from pairs of a name and a value. A text becomes a string, unless it is JSON by its column, by `::json` or by a function."
+    "JSON_EMBED" "ANY -> JSON" "Like `TO_JSON_STRING`, but a text that is JSON stays as it is."
+        "JSON_EMBED(ARRAY['[1]', 'a'])" => r#""[[1],\"a\"]""#, Strict(|it| Ok(string(embedded(it.value(0), &it.site.types[0]))));
+    "JSON_BUILD_OBJECT" "[ANY...] -> JSON" "Returns an object from pairs of a name and a value. A text becomes a string, unless its type is `JSON`."
         "JSON_BUILD_OBJECT('a', 1)" => r#""{\"a\" : 1}""#, Lenient(object);
     "JSON_ARRAY_LENGTH" "STRING -> INT" "Returns the number of items, or null for JSON that is no array."
         "JSON_ARRAY_LENGTH('[1, [2, 3]]')" => "2", Strict(|it| Ok(items(checked(it.text(0))?).map_or(Value::Null, |all| count(all.len()))));
     "JSON_ARRAY_CONTAINS" "STRING, C -> BOOLEAN" "Returns whether a text is an array with this item."
         "JSON_ARRAY_CONTAINS('[1, 2]', 2)" => "true", Lenient(contains);
-    "JSON_ITEMS" "STRING -> ARRAY<STRING>" "Returns the items of an array, each as JSON." r#"JSON_ITEMS('[1, {"a": 2}]')"#
+    "JSON_ITEMS" "STRING -> ARRAY<JSON>" "Returns the items of an array, each as JSON." r#"JSON_ITEMS('[1, {"a": 2}]')"#
         => r#"["1","{\"a\":2}"]"#, Strict(|it| Ok(items(checked(it.text(0))?).map_or(Value::Null, |all| strings(all.into_iter().map(compact)))));
     "JSON_KEYS" "STRING -> ARRAY<STRING>" "Returns the names of an object." r#"JSON_KEYS('{"a": 1, "b": 2}')"# => r#"["a","b"]"#,
         Strict(|it| Ok(members(checked(it.text(0))?).map_or(Value::Null, |all| strings(all.into_iter().map(|(name, _)| name)))));
     "JSON_RECORDS" "STRING -> MAP<STRING, STRING>" "Returns the members of an object, with values as `EXTRACTJSONFIELD` returns them."
         r#"JSON_RECORDS('{"a": 1}')"# => r#"{"a":"1"}"#, Strict(records);
-    "JSON_CONCAT" "STRING... -> STRING" "Merges objects, of which the later ones win. Other JSON is joined into one array."
+    "JSON_CONCAT" "STRING... -> JSON" "Merges objects, of which the later ones win. Other JSON is joined into one array."
         "JSON_CONCAT('[1]', '2')" => r#""[1,2]""#, Strict(concatenated);
 }
 
@@ -64,14 +64,10 @@ fn object(arguments: &Arguments<'_>) -> Computed<Value> {
     Ok(string(format!("{{{}}}", all.join(", "))))
 }
 
-fn embedded(value: &Value) -> String {
-    match value {
-        Value::Array(items) => format!("[{}]", Vec::from_iter(items.iter().map(embedded)).join(",")),
-        single => single
-            .as_str()
-            .and_then(|text| checked(text).ok())
-            .map_or_else(|| SqlType::String.json(single), str::to_owned),
-    }
+/// Within a value that has parts of the type `JSON`, only those are embedded.
+fn embedded(value: &Value, of: &SqlType) -> String {
+    let is_typed = of.contains(SqlType::has_json);
+    of.json_with(value, &|part, text| checked(text).ok().filter(|_| part.has_json() || !is_typed).map(str::to_owned))
 }
 
 fn checked(text: &str) -> Computed<&str> {
@@ -124,7 +120,7 @@ fn contains(arguments: &Arguments<'_>) -> Computed<Value> {
     let (wanted, of) = (arguments.value(1), &arguments.site.types[1]);
     let is_wanted = |item: &&str| match of {
         _ if *wanted == Value::Null => *item == "null",
-        SqlType::String => item.starts_with('"') && as_text(item) == *wanted,
+        _ if of.is_text() => item.starts_with('"') && as_text(item) == *wanted,
         _ if of.is_number() => item.parse::<Decimal>().is_ok_and(|number| is_same(&number.into(), wanted)),
         _ => *item == of.json(wanted),
     };

@@ -129,6 +129,8 @@ pub(crate) enum FunctionBody {
     Aggregate(&'static Aggregator),
     /// The last arguments are lambdas, which only the evaluation of expressions can call.
     Lambdas(LambdaUse),
+    /// The binder replaces it by one of the two conversions between zones.
+    ByZone,
     /// It needs `OVER`.
     OfRowsInOrder(RankFunction),
 }

@@ -2,7 +2,8 @@
 //!
 //! A parameter is a type, `ANY`, `UNIT` (a word such as `HOURS`) or a variable. The variable `N` is a number, `C` is a type that is
 //! not nested, and `T`, `K` and `V` are any type. Arguments of one variable are widened to a common type. `[INT]` may be left
-//! out, `INT...` may be repeated, and `const INT` must be a literal.
+//! out, `INT...` may be repeated, and `const INT` must be a literal. A `TIMESTAMP` in a result has the zone and the
+//! precision of those among the arguments.
 
 use super::SqlFunction;
 use crate::types::SqlType;
@@ -37,15 +38,9 @@ impl SqlFunction {
         parameters.get(at).is_some_and(|parameter| parameter.trim_matches(['[', ']']) == "TIMESTAMP")
     }
 
-    /// Returns whether the result may have the values of an argument, because a variable stands in both.
-    pub(crate) fn passes(&self, at: usize) -> bool {
-        let first = self.signatures.split(" | ").next().and_then(|first| first.rsplit_once("-> "));
-        let Some((parameters, result)) = first else { return false };
-        let parameters = separated(parameters);
-        let parameter = parameters.get(at).or(parameters.last().filter(|last| last.contains("...")));
-        let has =
-            |shape: &str, variable: &str| shape.split(|it: char| !it.is_alphanumeric()).any(|word| word == variable);
-        parameter.is_some_and(|parameter| ["C", "T", "K", "V"].iter().any(|it| has(parameter, it) && has(result, it)))
+    /// Returns whether its result is JSON, whatever its arguments are.
+    pub(crate) fn returns_json(&self) -> bool {
+        self.signatures.trim_end_matches('>').ends_with("JSON")
     }
 
     /// Returns the first signature that takes these arguments.
@@ -69,11 +64,13 @@ fn resolve(signature: &str, arguments: &[SqlType]) -> Option<Resolution> {
     }
     let resolved = |(at, argument): (usize, &SqlType)| match parameter(at).strip_prefix("const ") {
         Some(shape) => Parameter::Literal(substitute(shape, &variables)),
-        None if parameter(at) == "ANY" => Parameter::Value(argument.clone()),
-        None => Parameter::Value(substitute(parameter(at), &variables)),
+        None => match substitute(parameter(at), &variables) {
+            of if parameter(at) != "ANY" && of.declarable() != argument.declarable() => Parameter::Value(of),
+            _ => Parameter::Value(argument.clone()),
+        },
     };
     let parameters = arguments.iter().enumerate().map(resolved).collect();
-    Some(Resolution { parameters, result: substitute(result, &variables) })
+    Some(Resolution { parameters, result: substitute(result, &variables).computed_from(arguments) })
 }
 
 /// Splits at the commas outside of angle brackets.
@@ -103,7 +100,8 @@ fn bind<'a>(shape: &'a str, argument: &SqlType, variables: &mut Variables<'a>) -
         ("INTERVAL", _, SqlType::Interval) => Some(()),
         ("N", ..) if !argument.is_number() => None,
         ("C", ..) if argument.is_nested() => None,
-        ("N" | "C" | "T" | "K" | "V", ..) => {
+        ("TIMESTAMP", ..) if !argument.is_timestamp() => (*argument == SqlType::Date).then_some(()),
+        ("N" | "C" | "T" | "K" | "V" | "TIMESTAMP", ..) => {
             let known = variables.entry(name).or_insert(SqlType::Null);
             *known = known.common(argument)?;
             Some(())
@@ -119,6 +117,9 @@ fn substitute(shape: &str, variables: &Variables<'_>) -> SqlType {
     match (name, &parts[..]) {
         ("UNIT", _) => SqlType::BigInt,
         ("INTERVAL", _) => SqlType::Interval,
+        ("JSON", _) => SqlType::Json { has_times: false },
+        ("TIMESTAMPTZ", _) => SqlType::Instant,
+        ("LOCAL TIMESTAMP", _) => SqlType::LocalTimestamp,
         ("ARRAY", [items]) => SqlType::array(inner(items)),
         ("MAP", [keys, values]) => SqlType::map(inner(keys), inner(values)),
         ("STRUCT", fields) => SqlType::Struct(fields.iter().filter_map(field).collect()),
@@ -127,6 +128,6 @@ fn substitute(shape: &str, variables: &Variables<'_>) -> SqlType {
             SqlType::Integer | SqlType::BigInt | SqlType::Double => SqlType::BigInt,
             other => other,
         },
-        _ => SqlType::primitive(name).or_else(|| variables.get(name).cloned()).unwrap_or(SqlType::Null),
+        _ => variables.get(name).cloned().or_else(|| SqlType::primitive(name)).unwrap_or(SqlType::Null),
     }
 }

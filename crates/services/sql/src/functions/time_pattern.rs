@@ -45,8 +45,9 @@ impl TimePattern {
         pieces(&mut pattern.chars().peekable())
     }
 
-    pub(super) fn format(&self, ms: i64, zone: &TimeZone) -> Computed<String> {
-        let time = Timestamp::from_millisecond(ms).map_err(|_| bad("the time is outside of the calendar"))?;
+    pub(super) fn format(&self, micros: i128, zone: &TimeZone) -> Computed<String> {
+        let time = micros.try_into().ok().and_then(|micros| Timestamp::from_microsecond(micros).ok());
+        let time = time.ok_or_else(super::call::outside_calendar)?;
         Ok(self.text(&time.to_zoned_datetime(zone.clone())))
     }
 

@@ -1,8 +1,10 @@
 //! Functions of dates, times and timestamps. Without the name of a zone, they use UTC.
 
 use super::FunctionBody::Strict;
+use super::calendar::to_clocks;
+use super::call::outside_calendar;
 use super::{Arguments, TimePattern};
-use crate::types::time::{self, DAY_MS, instant_in};
+use crate::types::time::{self, DAY_MS, MICROS_PER_MS, micros_in};
 use crate::types::{Computed, SqlType, bad};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -11,7 +13,7 @@ use ottla_connector::data::{Logical, date};
 
 functions! {
     "FROM_UNIXTIME" "BIGINT -> TIMESTAMP | TIMESTAMP -> TIMESTAMP" "Returns the timestamp of milliseconds since 1970, such as those of `ROWTIME`."
-        "FROM_UNIXTIME(1000)" => r#""1970-01-01T00:00:01.000""#, Strict(|it| Ok(Value::Timestamp(it.integer(0))));
+        "FROM_UNIXTIME(1000)" => r#""1970-01-01T00:00:01.000""#, Strict(|it| it.time_result(Some(it.micros(0))));
     "UNIX_TIMESTAMP" "[TIMESTAMP] -> BIGINT" "Returns the milliseconds since 1970 of a timestamp, or of the present moment."
         "UNIX_TIMESTAMP(TIMESTAMP '1970-01-01T00:01')" => "60000", Strict(|it| Ok(Value::Int64(it.integer_or(0, now_ms()))));
     "FROM_DAYS" "INT -> DATE | DATE -> DATE" "Returns the date of days since 1970." "FROM_DAYS(31)" => r#""1970-02-01""#,
@@ -20,15 +22,15 @@ functions! {
         Strict(|it| Ok(Value::Int32(it.integer_or(0, now_ms() / DAY_MS) as i32)));
     "FORMAT_TIMESTAMP" "TIMESTAMP, STRING, [STRING] -> STRING"
         "Writes a timestamp with a pattern of Java's `DateTimeFormatter`, in UTC or in a zone."
-        "FORMAT_TIMESTAMP(FROM_UNIXTIME(0), 'd MMM yyyy, HH:mm', '+02:00')" => r#""1 Jan 1970, 02:00""#, Strict(|it| formatted(it, 1));
+        "FORMAT_TIMESTAMP(FROM_UNIXTIME(0), 'd MMM yyyy, HH:mm', '+02:00')" => r#""1 Jan 1970, 02:00""#, Strict(|it| formatted(it, it.micros(0)));
     "PARSE_TIMESTAMP" "STRING, STRING, [STRING] -> TIMESTAMP" "Reads a text with such a pattern, in UTC or in a zone."
         "PARSE_TIMESTAMP('23.12.2026 14:00', 'dd.MM.yyyy HH:mm')" => r#""2026-12-23T14:00:00.000""#, Strict(parsed);
     "FORMAT_DATE" "DATE, STRING -> STRING" "Writes a date with a pattern." "FORMAT_DATE(DATE '2026-12-23', 'EEEE')" => r#""Wednesday""#,
-        Strict(|it| formatted(it, DAY_MS));
+        Strict(|it| formatted(it, it.micros(0)));
     "PARSE_DATE" "STRING, STRING -> DATE" "Reads a date with a pattern." "PARSE_DATE('20261223', 'yyyyMMdd')" => r#""2026-12-23""#,
         Strict(parsed);
     "FORMAT_TIME" "TIME, STRING -> STRING" "Writes a time with a pattern." "FORMAT_TIME(TIME '14:05', 'h:mm a')" => r#""2:05 PM""#,
-        Strict(|it| formatted(it, 1));
+        Strict(|it| formatted(it, it.micros(0)));
     "PARSE_TIME" "STRING, STRING -> TIME" "Reads a time with a pattern." "PARSE_TIME('2:05 PM', 'h:mm a')" => r#""14:05:00""#,
         Strict(parsed);
     "TIMESTAMPADD" "UNIT, INT, TIMESTAMP -> TIMESTAMP" "Adds `MILLISECONDS`, `SECONDS`, `MINUTES`, `HOURS` or `DAYS`."
@@ -46,11 +48,11 @@ functions! {
     "CONVERT_TZ" "TIMESTAMP, STRING, STRING -> TIMESTAMP" "Converts the time on the clocks of one zone to that of another."
         "CONVERT_TZ(TIMESTAMP '2026-12-23T12:00', 'UTC', '-05:00')" => r#""2026-12-23T07:00:00.000""#, Strict(converted);
     "TIMESTAMPTOSTRING" "BIGINT, STRING, [STRING] -> STRING" "Like `FORMAT_TIMESTAMP`, for milliseconds since 1970."
-        "TIMESTAMPTOSTRING(0, 'yyyy')" => r#""1970""#, Strict(|it| formatted(it, 1));
+        "TIMESTAMPTOSTRING(0, 'yyyy')" => r#""1970""#, Strict(|it| formatted(it, it.micros(0)));
     "STRINGTOTIMESTAMP" "STRING, STRING, [STRING] -> BIGINT" "Like `PARSE_TIMESTAMP`, for milliseconds since 1970."
         "STRINGTOTIMESTAMP('00:01', 'HH:mm')" => "60000", Strict(parsed);
     "DATETOSTRING" "INT, STRING -> STRING" "Like `FORMAT_DATE`, for days since 1970." "DATETOSTRING(31, 'MMMM')" => r#""February""#,
-        Strict(|it| formatted(it, DAY_MS));
+        Strict(|it| formatted(it, it.micros(0) * i128::from(DAY_MS)));
     "STRINGTODATE" "STRING, STRING -> INT" "Like `PARSE_DATE`, for days since 1970." "STRINGTODATE('1970-02', 'yyyy-MM')" => "31",
         Strict(parsed);
 }
@@ -73,12 +75,12 @@ fn of_result_type(arguments: &Arguments<'_>, ms: i64) -> Computed<Value> {
         SqlType::BigInt => Some(Value::Int64(ms)),
         _ => Some(Value::Timestamp(ms)),
     };
-    value.ok_or_else(|| bad("the time is outside of the calendar"))
+    value.ok_or_else(outside_calendar)
 }
 
-fn formatted(arguments: &Arguments<'_>, unit_ms: i64) -> Computed<Value> {
+fn formatted(arguments: &Arguments<'_>, micros: i128) -> Computed<Value> {
     let pattern = arguments.compiled(1, TimePattern::new)?;
-    pattern.format(arguments.integer(0) * unit_ms, &zone(arguments, 2)?).map(Value::String)
+    pattern.format(micros, &zone(arguments, 2)?).map(Value::String)
 }
 
 fn parsed(arguments: &Arguments<'_>) -> Computed<Value> {
@@ -88,15 +90,16 @@ fn parsed(arguments: &Arguments<'_>) -> Computed<Value> {
 
 fn shifted(arguments: &Arguments<'_>, direction: i64) -> Computed<Value> {
     let shift = direction * arguments.integer(0) * arguments.integer(1);
+    if arguments.site.result.is_timestamp() {
+        return arguments.time_result(Some(arguments.micros(2) + i128::from(shift) * MICROS_PER_MS));
+    }
     let shift = if arguments.site.result == SqlType::Date { shift / DAY_MS * DAY_MS } else { shift };
     let instant = date::instant(arguments.value(2)).and_then(|ms| ms.checked_add(shift));
-    of_result_type(arguments, instant.ok_or_else(|| bad("the time is outside of the calendar"))?)
+    of_result_type(arguments, instant.ok_or_else(outside_calendar)?)
 }
 
 fn converted(arguments: &Arguments<'_>) -> Computed<Value> {
     let (from, to) = (zone(arguments, 1)?, zone(arguments, 2)?);
-    let on_clocks = |ms, zone: &TimeZone| Timestamp::from_millisecond(ms).ok().map(|time| zone.to_datetime(time));
-    let instant = on_clocks(arguments.integer(0), &TimeZone::UTC).and_then(|time| instant_in(time, &from));
-    let shown = instant.and_then(|ms| instant_in(on_clocks(ms, &to)?, &TimeZone::UTC));
-    shown.map(Value::Timestamp).ok_or_else(|| bad("the time is outside of the calendar"))
+    let instant = time::on_clocks(arguments.micros(0), &TimeZone::UTC).and_then(|time| micros_in(time, &from));
+    arguments.time_result(instant.and_then(|micros| to_clocks(micros, &to)))
 }

@@ -7,7 +7,7 @@ use super::outputs::{OutputColumn, Projector};
 use super::sources::{PlannedSource, Purpose};
 use crate::catalog::{KeyWindow, Relation};
 use crate::error::{Checked, Span, SqlError};
-use crate::expression::{Binder, BindingRules, ColumnScope, Expression, Operator, ScopeColumn, TextKind};
+use crate::expression::{Binder, BindingRules, ColumnScope, Expression, Operator, ScopeColumn};
 use crate::settings::{NULLS, QuerySettings, SUM_TYPE};
 use crate::syntax::tree::{Emit, RelationKind, Select, TermForm, WindowShape};
 use crate::types::{NamedTypes, SqlType};
@@ -29,8 +29,6 @@ pub(crate) struct QueryPlan {
     pub(crate) keys: Vec<(String, SqlType)>,
     /// The value columns of a stored result, or all columns of a bare one.
     pub(crate) outputs: Vec<OutputColumn>,
-    /// One for each item of `SELECT`.
-    pub(crate) text_kinds: Vec<TextKind>,
     /// Whether the rows before `GROUP BY` are those of a stream or of a table.
     pub(crate) input_kind: RelationKind,
     /// Whether the changes of a join by a foreign key keep the stamps of their causes.
@@ -88,13 +86,12 @@ pub(crate) fn plan_by(
         plan.grouping = Some(grouping);
     }
     plan.new_key = new_key(select, &mut binder, &mut projector, &records)?;
-    plan.text_kinds = projector.outputs.iter().map(|output| scope.text_kind(&output.value)).collect();
     plan.outputs = projector.outputs;
     if purpose == Purpose::Stored {
         plan.take_keys(select, records)?;
     }
     plan.check(select, purpose)?;
-    if scope.has_times_in_texts && purpose == Purpose::Bare {
+    if purpose == Purpose::Bare {
         plan.join_texts_by_time();
         plan.group_texts_by_time(&binder)?;
     }
@@ -173,9 +170,7 @@ impl QueryPlan {
         let (mut plan, _) =
             QueryPlan::of_sources(select, relations, types, BindingRules { finite: None, ..rules }, &mut scope)?;
         plan.of_input_rows().try_for_each(|expression| check_single_row(expression))?;
-        if scope.has_times_in_texts {
-            plan.join_texts_by_time();
-        }
+        plan.join_texts_by_time();
         Ok((plan, scope))
     }
 
@@ -227,7 +222,6 @@ impl QueryPlan {
             having: None,
             keys: Vec::new(),
             outputs: Vec::new(),
-            text_kinds: Vec::new(),
             input_kind: records.kind,
         };
         add_join_key(scope, &plan, &mut records);
@@ -262,7 +256,7 @@ impl QueryPlan {
                 select.span.error(format!("a stored query must select {what}, which becomes the key of its records"))
             };
             let OutputColumn { name, value } = self.outputs.remove(at.ok_or_else(missing)?);
-            self.keys.push((name, value.of));
+            self.keys.push((name, value.of.declarable()));
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use crate::catalog::{PSEUDO_COLUMNS, Relation};
 use crate::error::{Checked, Span};
-use crate::expression::{ColumnScope, Expression, Operator, ScopeColumn, TextKind};
+use crate::expression::{ColumnScope, Expression, Operator, ScopeColumn};
 use crate::formats::RecordFormat;
 use crate::syntax::tree::{RelationKind, SourceName};
 use crate::types::SqlType;
@@ -65,12 +65,6 @@ impl PlannedSource {
                 SourceField::Value(_) | SourceField::Header(_) => true,
                 _ => false,
             };
-            let is_plain_json = relation.value.encoding.format == RecordFormat::Json;
-            if is_plain_json && field == SourceField::ValueText {
-                scope.text_kinds.insert(scope.width, TextKind::Json);
-            } else if relation.json_columns.contains(&name) {
-                scope.text_kinds.insert(scope.width, if is_plain_json { TextKind::Mixed } else { TextKind::Json });
-            }
             let column = ScopeColumn { source, name, value: scope.next_position(of), is_listed };
             let is_fallback = matches!(field, SourceField::ValueText | SourceField::HeaderTexts);
             if is_fallback { &mut scope.fallbacks } else { &mut scope.columns }.push(column);
@@ -84,7 +78,6 @@ impl PlannedSource {
             let value = Expression { operator: Operator::Struct, operands, of, span: Span::default() };
             scope.fallbacks.push(ScopeColumn { source, name: "payload".to_owned(), value, is_listed: false });
         }
-        scope.has_times_in_texts |= relation.is_inferred();
         Ok(PlannedSource { is_present: name.is_present, ..PlannedSource::of(relation, fields) })
     }
 
@@ -157,9 +150,12 @@ fn last_segment(name: &str) -> String {
 }
 
 fn all_fields(relation: &Relation) -> Vec<(String, SqlType, SourceField)> {
+    let is_plain_json = relation.value.encoding.format == RecordFormat::Json;
+    let has_times = relation.is_inferred();
+    let text = if has_times { SqlType::TimeText } else { SqlType::String };
     let is_raw = relation.is_key_implicit && relation.key.encoding.format == RecordFormat::Kafka;
     let keys = relation.key.columns.iter().enumerate().map(|(at, (name, of))| match of {
-        SqlType::Bytes if is_raw => (name.clone(), SqlType::String, SourceField::KeyText),
+        SqlType::Bytes if is_raw => (name.clone(), text.clone(), SourceField::KeyText),
         _ => (name.clone(), of.clone(), SourceField::Key(at)),
     });
     let pseudo = [
@@ -172,16 +168,20 @@ fn all_fields(relation: &Relation) -> Vec<(String, SqlType, SourceField)> {
     let pseudo = PSEUDO_COLUMNS.into_iter().zip(pseudo).map(|(name, (of, field))| (name.to_owned(), of, field));
     let pseudo =
         pseudo.filter(|(.., field)| relation.window.is_some() || !matches!(field, SourceField::WindowBound(_)));
-    let values = relation
-        .value
-        .columns
-        .iter()
-        .enumerate()
-        .map(|(at, (name, of))| (name.clone(), of.clone(), SourceField::Value(at)));
+    let values =
+        relation.value.columns.iter().enumerate().map(|(at, (name, of))| match relation.json_columns.contains(name) {
+            true if is_plain_json => (name.clone(), SqlType::JsonOrText { has_times: false }, SourceField::Value(at)),
+            true => (name.clone(), SqlType::Json { has_times: false }, SourceField::Value(at)),
+            false => (name.clone(), of.clone().computed_from([&text]), SourceField::Value(at)),
+        });
     let headers = relation.headers.iter().map(|it| (it.name.clone(), it.of(), SourceField::Header(it.header.clone())));
     let raw = [
-        ("ROWVAL".to_owned(), SqlType::String, SourceField::ValueText),
-        ("HEADERS".to_owned(), SqlType::map(SqlType::String, SqlType::String), SourceField::HeaderTexts),
+        (
+            "ROWVAL".to_owned(),
+            if is_plain_json { SqlType::Json { has_times } } else { SqlType::String },
+            SourceField::ValueText,
+        ),
+        ("HEADERS".to_owned(), SqlType::map(SqlType::String, text.clone()), SourceField::HeaderTexts),
     ];
     keys.chain(pseudo).chain(values).chain(headers).chain(raw).collect()
 }

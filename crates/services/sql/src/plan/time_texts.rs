@@ -5,20 +5,17 @@ use super::planner::QueryPlan;
 use crate::error::Checked;
 use crate::expression::Binder;
 use crate::syntax::tree::RelationKind;
-use crate::types::SqlType;
 
 impl QueryPlan {
     /// Only a bare query has inferred texts, so no join depends on the partition of a key. A table keeps the key of its records.
     pub(super) fn join_texts_by_time(&mut self) {
-        for join in self.joins.iter_mut().filter(|_| self.input_kind == RelationKind::Stream) {
+        let joins = self.joins.iter_mut().filter(|_| self.input_kind == RelationKind::Stream);
+        // The key of the records behind such a join is no longer the one that a later join was planned with.
+        for join in joins.skip_while(|join| !join.left.keys.iter().any(|key| key.of.has_times())) {
             join.left.has_key = false;
             if matches!(join.method, JoinMethod::Streams(_)) {
                 join.right.has_key = false;
-                join.left
-                    .keys
-                    .iter_mut()
-                    .chain(&mut join.right.keys)
-                    .for_each(|key| *key = key.clone().by_time_if(true));
+                join.left.keys.iter_mut().chain(&mut join.right.keys).for_each(|key| *key = key.clone().sortable());
             }
         }
     }
@@ -27,9 +24,9 @@ impl QueryPlan {
         let Some(grouping) = &mut self.grouping else { return Ok(()) };
         let mut shown = Vec::new();
         for key in &mut grouping.keys {
-            let is_text = key.of == SqlType::String;
+            let is_text = key.of.has_times();
             shown.push((key.clone(), if is_text { binder.first_spelling(key.clone())? } else { key.clone() }));
-            *key = binder.sortable(key.clone());
+            *key = key.clone().sortable();
         }
         for expression in self.outputs.iter_mut().map(|output| &mut output.value).chain(&mut self.having) {
             expression.replace(&mut |part| {

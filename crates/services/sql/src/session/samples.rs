@@ -6,8 +6,8 @@ use crate::catalog::{Relation, check_relation};
 use crate::define::{TopicCatalog, TopicShape};
 use crate::error::{Checked, SqlError, suggestion};
 use crate::formats::{
-    CodecError, PartEncoding, PartLayout, RecordFormat, columns_of_envelopes, id_header, infer_json, is_read_as_text,
-    named_message, read_json, sql_type, unsampled_parts, with_texts_for_unsampled,
+    CodecError, PartEncoding, PartLayout, RecordFormat, columns_of_envelopes, id_header, infer_json, named_message,
+    read_json, sql_type, unsampled_parts, with_texts_for_unsampled,
 };
 use crate::plan::Purpose;
 use crate::stored::{QueryChains, TableHistories, unknown_gaps};
@@ -191,7 +191,7 @@ impl ClusterTopics {
             .columns
             .iter_mut()
             .filter(|(name, of)| of.is_nested() && is_hidden(name))
-            .for_each(|(_, of)| *of = SqlType::String);
+            .for_each(|(_, of)| *of = SqlType::JsonOrText { has_times: true });
         layout
     }
 }
@@ -205,19 +205,6 @@ fn single(format: RecordFormat, name: &str, of: SqlType) -> PartLayout {
 
 fn json_object(bytes: &[u8]) -> Option<Json> {
     serde_json::from_slice(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)).ok().filter(Json::is_object)
-}
-
-/// Returns the columns of plain JSON that have a text where a sample has another value.
-fn mixed_columns(layout: &PartLayout, samples: &[&[u8]]) -> Vec<String> {
-    let objects: Vec<_> = samples
-        .iter()
-        .filter(|_| layout.encoding.format == RecordFormat::Json)
-        .copied()
-        .filter_map(json_object)
-        .collect();
-    let mixed =
-        layout.columns.iter().filter(|(name, of)| objects.iter().any(|it| is_read_as_text(&it[name].to_string(), of)));
-    mixed.map(|(name, _)| name.clone()).collect()
 }
 
 fn has_text(value: &Value) -> bool {
@@ -286,14 +273,14 @@ impl TopicCatalog for ClusterTopics {
         };
         let key =
             if keys.is_empty() && !samples.is_empty() { None } else { self.registered(&topic.name, Part::Key, &keys)? };
-        let relation = Relation {
+        let mut relation = Relation {
             name: topic.name.clone(),
             kind: RelationKind::Stream,
             is_read_only: true,
             partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
             topic: topic.name,
             key: key.unwrap_or_else(|| single(RecordFormat::Kafka, "ROWKEY", key_type(&keys, purpose))),
-            json_columns: mixed_columns(&value, &values),
+            json_columns: Vec::new(),
             value,
             headers: Vec::new(),
             is_key_implicit: true,
@@ -302,6 +289,9 @@ impl TopicCatalog for ClusterTopics {
             partitioner: None,
             has_delayed_rows: false,
         };
+        if purpose == Purpose::Stored {
+            [Part::Key, Part::Value].into_iter().for_each(|part| relation.part_mut(part).make_declarable());
+        }
         check_relation(&relation, name.span).map(|()| Some(relation))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::parser::SqlParser;
 use super::tokens::TokenKind;
-use super::tree::{CallClauses, Identifier, NamedWindow, OverClause, SortOrder, Term, TermForm, TypeSyntax};
+use super::tree::{CallClauses, Identifier, NamedWindow, OverClause, SortOrder, Term, TermForm};
 use crate::error::{Checked, Span};
 use ottla_connector::Value;
 
@@ -16,21 +16,6 @@ type CallParts = (TermForm, Vec<Term>);
 /// Returns the call of a function for which the statement has another spelling.
 pub(super) fn call_of(function: &str, span: Span) -> TermForm {
     TermForm::Call(Identifier { typed: function.to_owned(), is_quoted: false, span })
-}
-
-/// Returns the call for `AT TIME ZONE`. As in PostgreSQL, what is written as a `TIMESTAMP` is a time on the clocks of that zone.
-pub(super) fn zone_conversion(time: &Term) -> Checked<TermForm> {
-    match &time.form {
-        TermForm::Cast(TypeSyntax::Named(of, _)) | TermForm::RoundingCast(TypeSyntax::Named(of, _))
-            if of.name() == "TIMESTAMP" =>
-        {
-            Ok(call_of("FROM_TIME_ZONE", time.span))
-        }
-        TermForm::Call(function) if function.name() == "AT_TIME_ZONE" => Err(time
-            .span
-            .error("this is a time on the clocks of a zone already; cast it to timestamp or timestamptz before another AT TIME ZONE")),
-        _ => Ok(call_of("AT_TIME_ZONE", time.span)),
-    }
 }
 
 impl SqlParser<'_> {

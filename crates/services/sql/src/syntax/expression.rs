@@ -1,6 +1,6 @@
 //! The grammar of expressions, from the weakest operator to the strongest.
 
-use super::calls::{call_of, zone_conversion};
+use super::calls::call_of;
 use super::parser::SqlParser;
 use super::tokens::TokenKind;
 use super::tree::{Arithmetic, Comparison, Identifier, Term, TermForm, TypeSyntax};
@@ -221,8 +221,8 @@ impl<'a> SqlParser<'a> {
             } else if self.takes("::") {
                 TermForm::RoundingCast(self.type_syntax()?)
             } else if self.takes("AT TIME ZONE") {
-                operands.push(self.primary()?);
-                zone_conversion(&operands[0])?
+                operands.insert(0, self.primary()?);
+                call_of("TIMEZONE", start)
             } else if has_member && let Some(is_text) = self.choice(&[("->", false), ("->>", true)]) {
                 operands.push(self.primary()?);
                 TermForm::Member(is_text)

@@ -273,3 +273,15 @@ fn small_record_that_would_become_a_huge_row_is_not_decoded() {
 
     assert!(bench.shown("SELECT items IS NULL FROM t").starts_with("the query needs more than 1000000 bytes"));
 }
+
+#[test]
+fn stored_query_cuts_the_times_of_texts_at_their_ms() {
+    let mut bench = TestBench::default();
+    bench.run_all(
+        "CREATE STREAM t (at STRING) WITH (FORMAT='JSON');
+         CREATE TABLE counts AS SELECT CAST(at AS TIMESTAMP) AS at, COUNT(*) AS n FROM t GROUP BY CAST(at AS TIMESTAMP);
+         INSERT INTO t VALUES ('2026-01-01T00:00:00.000100'), ('2026-01-01T00:00:00.000200')",
+    );
+
+    assert_eq!(bench.shown("SELECT * FROM counts"), "2026-01-01T00:00:00.000|2");
+}

@@ -87,7 +87,7 @@ fn conceal(fields: &mut [(String, SqlType)], path: &[String]) {
 fn put_placeholders(fields: &[(String, SqlType)], values: &mut [Value]) {
     for ((name, of), value) in fields.iter().zip(values) {
         match (of, value) {
-            (SqlType::String, value) if name == NO_FIELD => *value = Value::String(MASKED.to_owned()),
+            (_, value) if name == NO_FIELD && of.is_text() => *value = Value::String(MASKED.to_owned()),
             (_, value) if name == NO_FIELD => *value = Value::Null,
             (SqlType::Struct(fields), Value::Struct(values)) => put_placeholders(fields, values),
             _ => {}

@@ -1,7 +1,7 @@
 //! The five operators of numbers. An integer that overflows is an error, and never wraps around.
 
 use super::decimal::{self, Rounding, aligned, divide, power_of_ten};
-use super::{Computed, SqlType, bad};
+use super::{Computed, SqlType, bad, cast};
 use crate::syntax::tree::Arithmetic;
 use num_bigint::Sign;
 use ottla_connector::Value;
@@ -16,9 +16,11 @@ pub(crate) fn arithmetic_type(operator: Arithmetic, left: &SqlType, right: &SqlT
         return Some(of);
     }
     let common = left.common(right)?;
+    if common.is_text() {
+        return (operator == Arithmetic::Add).then(|| SqlType::String.computed_from([&common]));
+    }
     if !matches!(common, SqlType::Decimal { .. }) {
-        let is_concatenation = common == SqlType::String && operator == Arithmetic::Add;
-        return (common.is_number() || common == SqlType::Null || is_concatenation).then_some(common);
+        return (common.is_number() || common == SqlType::Null).then_some(common);
     }
     let (whole, scale) = left.digits().or(common.digits())?;
     let (right_whole, right_scale) = right.digits().or(common.digits())?;
@@ -35,13 +37,13 @@ pub(crate) fn arithmetic_type(operator: Arithmetic, left: &SqlType, right: &SqlT
 /// Times and intervals are computed as the integers that they hold: days in a date, and otherwise ms.
 fn temporal_type(operator: Arithmetic, left: &SqlType, right: &SqlType) -> Option<SqlType> {
     use Arithmetic::{Add, Divide, Multiply, Subtract};
-    use SqlType::{BigInt, Date, Integer, Interval, Time, Timestamp};
+    use SqlType::{BigInt, Date, Integer, Interval, Time};
     Some(match (left, operator, right) {
-        (Timestamp, Add | Subtract, Interval) | (Interval, Add, Timestamp) => Timestamp,
+        (time, Add | Subtract, Interval) | (Interval, Add, time) if time.is_timestamp() => time.clone(),
+        (_, Subtract, _) if left.is_timestamp() && right.is_timestamp() => Interval,
         (Date, Add | Subtract, Integer | BigInt) | (Integer | BigInt, Add, Date) => Date,
         (Date, Subtract, Date) => Integer,
-        (Timestamp, Subtract, Timestamp)
-        | (Time, Subtract, Time)
+        (Time, Subtract, Time)
         | (Interval, Add | Subtract, Interval)
         | (Interval, Multiply | Divide, Integer | BigInt)
         | (Integer | BigInt, Multiply, Interval) => Interval,
@@ -61,6 +63,11 @@ pub(crate) fn calculate(operator: Arithmetic, left: &Value, right: &Value, of: &
             Some((left, right)) => of_decimals(operator, &left, &right, scale.cast_signed()).map(Value::from),
             None => Ok(Value::Null),
         },
+        (_, Value::Decimal(_), _) | (_, _, Value::Decimal(_)) if of.counts_ms() => {
+            let exact = calculate(operator, left, right, &SqlType::decimal(0, 3))?;
+            // The sum of a TIMESTAMP and a finer interval keeps its fraction.
+            cast(&exact, &SqlType::Null, if of.is_timestamp() { &SqlType::Instant } else { of })
+        }
         _ => match left.as_i64().zip(right.as_i64()) {
             Some((left, right)) => of_integers(operator, left, right, of),
             None => Ok(Value::Null),
@@ -106,7 +113,7 @@ fn of_integers(operator: Arithmetic, left: i64, right: i64, of: &SqlType) -> Com
     let narrowed = |number| match of {
         SqlType::Integer => i32::try_from(number).ok().map(Value::Int32),
         SqlType::Date => i32::try_from(number).ok().map(Value::Date),
-        SqlType::Timestamp => Some(Value::Timestamp(number)),
+        _ if of.is_timestamp() => Some(Value::Timestamp(number)),
         _ => Some(Value::Int64(number)),
     };
     result.and_then(narrowed).ok_or_else(|| bad(format!("the result is too large for {of}; CAST to a wider type")))

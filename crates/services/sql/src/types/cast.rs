@@ -8,8 +8,8 @@ use ottla_connector::data::{Decimal, Logical, date};
 
 pub(crate) fn can_cast(from: &SqlType, to: &SqlType) -> bool {
     use SqlType::{Array, Bytes, Date, Map, Null, String, Struct, Time, Timestamp};
-    match (from, to) {
-        _ if from == to || from.is_number() && to.is_number() => true,
+    match (&from.declarable(), &to.declarable()) {
+        (from, to) if from == to || from.is_number() && to.is_number() => true,
         (Null, _) | (Timestamp, Date | Time) | (Date, Timestamp) => true,
         (SqlType::Boolean, SqlType::Integer | SqlType::BigInt) => true,
         (Bytes, _) | (_, Bytes | Null) => false,
@@ -28,7 +28,7 @@ pub(crate) fn can_cast(from: &SqlType, to: &SqlType) -> bool {
 pub(crate) fn cast(value: &Value, from: &SqlType, to: &SqlType) -> Computed<Value> {
     Ok(match (value, from, to) {
         _ if from == to || *value == Value::Null => value.clone(),
-        (_, _, SqlType::String) => Value::String(from.text(value)),
+        _ if to.is_text() => Value::String(from.text(value)),
         (Value::String(text), ..) => parse_as(text, to)?,
         (Value::Array(items), SqlType::Array(from), SqlType::Array(to)) => {
             Value::Array(items.iter().map(|item| cast(item, from, to)).collect::<Computed<_>>()?)
@@ -43,11 +43,11 @@ pub(crate) fn cast(value: &Value, from: &SqlType, to: &SqlType) -> Computed<Valu
             };
             Value::Struct(to.iter().map(field).collect::<Computed<_>>()?)
         }
-        (Value::Int64(ms), _, SqlType::Timestamp) => Value::Timestamp(*ms),
+        (Value::Decimal(_), _, SqlType::Interval) => with_micros(value, to)?,
+        _ if to.is_timestamp() => with_micros(value, to)?,
         (Value::Boolean(flag), ..) => number_as(&Value::Int32((*flag).into()), to)?,
         (_, _, SqlType::Date) => at_instant(value, Logical::Date)?,
         (_, _, SqlType::Time) => at_instant(value, Logical::Time)?,
-        (_, _, SqlType::Timestamp) => at_instant(value, Logical::Timestamp)?,
         _ => number_as(value, to)?,
     })
 }
@@ -57,7 +57,9 @@ pub(crate) fn parse_as(text: &str, to: &SqlType) -> Computed<Value> {
     let trimmed = text.trim();
     let begins = |word: &str| !trimmed.is_empty() && word.starts_with(&trimmed.to_lowercase());
     let parsed = match to {
-        SqlType::String => Some(Value::String(text.to_owned())),
+        SqlType::String | SqlType::TimeText | SqlType::Json { .. } | SqlType::JsonOrText { .. } => {
+            Some(Value::String(text.to_owned()))
+        }
         SqlType::Boolean if begins("true") || begins("yes") => Some(Value::Boolean(true)),
         SqlType::Boolean => (begins("false") || begins("no")).then_some(Value::Boolean(false)),
         SqlType::Integer => trimmed.parse().ok().map(Value::Int32),
@@ -68,7 +70,9 @@ pub(crate) fn parse_as(text: &str, to: &SqlType) -> Computed<Value> {
         }
         SqlType::Date => time::parse_date(trimmed).map(Value::Date),
         SqlType::Time => time::parse_time(trimmed).map(Value::Time),
-        SqlType::Timestamp => time::parse_timestamp(trimmed).map(Value::Timestamp),
+        SqlType::Timestamp | SqlType::Instant | SqlType::LocalTimestamp => {
+            time::parse_micros(trimmed).and_then(|micros| time::of_micros(micros, to))
+        }
         SqlType::Interval => read_interval(trimmed).filter(|(months, _)| *months == 0).map(|(_, ms)| Value::Int64(ms)),
         SqlType::Null | SqlType::Bytes | SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_) => None,
     };
@@ -82,7 +86,13 @@ fn field_named(fields: &[(String, SqlType)], name: &str, target: &[(String, SqlT
 }
 
 fn at_instant(value: &Value, logical: Logical) -> Computed<Value> {
-    date::instant(value).and_then(|ms| date::at(ms, logical)).ok_or_else(|| bad("the time is outside of the calendar"))
+    time::whole_ms(value).and_then(|ms| date::at(ms, logical)).ok_or_else(|| bad("the time is outside of the calendar"))
+}
+
+fn with_micros(value: &Value, to: &SqlType) -> Computed<Value> {
+    time::micros(value)
+        .and_then(|it| time::of_micros(it, to))
+        .ok_or_else(|| bad(format!("the number does not fit {to}")))
 }
 
 fn number_as(value: &Value, to: &SqlType) -> Computed<Value> {

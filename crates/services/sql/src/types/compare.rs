@@ -1,5 +1,6 @@
 //! The order and the equality of values, also of numbers and times with different types.
 
+use super::time::{micros, sortable_time};
 use super::{as_double, decimal};
 use ottla_connector::Value;
 use ottla_connector::data::date::instant;
@@ -21,6 +22,7 @@ pub(crate) fn compare(left: &Value, right: &Value) -> Ordering {
             let [left, right] = [left, right].map(|number| as_double(number).unwrap_or(f64::NAN));
             left.partial_cmp(&right).unwrap_or_else(|| left.is_nan().cmp(&right.is_nan()))
         }
+        (Value::Decimal(_), Value::Date(_)) | (Value::Date(_), Value::Decimal(_)) => micros(left).cmp(&micros(right)),
         (Value::Decimal(_), _) | (_, Value::Decimal(_)) => {
             let numbers = decimal::of_value(left).zip(decimal::of_value(right));
             let digits = numbers.and_then(|(left, right)| decimal::aligned(&left, &right).ok());
@@ -49,6 +51,6 @@ fn sorted(entries: &[(Value, Value)]) -> Vec<Value> {
 /// Like [`compare`], but texts that are times of ISO 8601 have the order of those times.
 pub(crate) fn compare_by_time(left: &Value, right: &Value) -> Ordering {
     let (Value::String(left), Value::String(right)) = (left, right) else { return compare(left, right) };
-    let [own, other] = [left, right].map(|text| super::time::sortable_time(text));
+    let [own, other] = [left, right].map(|text| sortable_time(text));
     own.as_ref().unwrap_or(left).cmp(other.as_ref().unwrap_or(right))
 }

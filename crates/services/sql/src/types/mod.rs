@@ -14,7 +14,7 @@ pub(crate) use cast::{can_cast, cast, parse_as};
 pub(crate) use compare::{compare, compare_by_time, compare_rows, is_same};
 pub(crate) use row_key::{GroupKey, RowKey, compare_sorted, row_bytes};
 pub use sql_type::SqlType;
-pub(crate) use sql_type::{NamedTypes, first_repeated, names_json, refuse_json_parts};
+pub(crate) use sql_type::{NamedTypes, cast_target, first_repeated, names_json, refuse_json_parts};
 
 use ottla_connector::data::BadRecord;
 

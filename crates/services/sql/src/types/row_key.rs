@@ -1,11 +1,12 @@
 //! Rows as the keys of maps and in the order of `ORDER BY`.
 
 use super::time::sortable_time;
-use super::{as_double, compare, compare_by_time, compare_rows, is_same};
+use super::{SqlType, as_double, compare, compare_by_time, compare_rows, is_same};
 use crate::syntax::tree::SortOrder;
 use ottla_connector::Value;
 use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
+use std::sync::Arc;
 
 /// The memory of a row in a list or a map, beside its values.
 const ROW_BYTES: usize = 96;
@@ -17,8 +18,8 @@ pub(crate) struct RowKey(pub(crate) Vec<Value>);
 /// Values by which rows are collected. They are equal where `=` finds them so, and two nulls are equal.
 pub(crate) struct GroupKey {
     pub(crate) values: Vec<Value>,
-    /// Whether all spellings of one time are equal.
-    pub(crate) has_times_in_texts: bool,
+    /// The types of the first values. They say where all spellings of one time are equal.
+    pub(crate) types: Arc<[SqlType]>,
 }
 
 /// Estimates the memory of a row that is kept.
@@ -77,10 +78,21 @@ impl PartialEq for RowKey {
 
 impl Eq for RowKey {}
 
+impl GroupKey {
+    /// Returns a key of the same types.
+    pub(crate) fn with_values(&self, values: Vec<Value>) -> GroupKey {
+        GroupKey { values, types: self.types.clone() }
+    }
+
+    fn has_times(&self, at: usize) -> bool {
+        self.types.get(at).is_some_and(SqlType::has_times)
+    }
+}
+
 impl Hash for GroupKey {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        for value in &self.values {
-            match value.as_str().filter(|_| self.has_times_in_texts).and_then(sortable_time) {
+        for (at, value) in self.values.iter().enumerate() {
+            match value.as_str().filter(|_| self.has_times(at)).and_then(sortable_time) {
                 Some(time) => time.hash(state),
                 None => hash_value(value, state),
             }
@@ -91,8 +103,8 @@ impl Hash for GroupKey {
 impl PartialEq for GroupKey {
     fn eq(&self, other: &GroupKey) -> bool {
         let is_equal =
-            |(own, other)| is_same(own, other) || self.has_times_in_texts && compare_by_time(own, other).is_eq();
-        self.values.len() == other.values.len() && self.values.iter().zip(&other.values).all(is_equal)
+            |(at, (own, other))| is_same(own, other) || self.has_times(at) && compare_by_time(own, other).is_eq();
+        self.values.len() == other.values.len() && self.values.iter().zip(&other.values).enumerate().all(is_equal)
     }
 }
 

@@ -67,10 +67,26 @@ pub enum SqlType {
         scale: u32,
     },
     String,
+    /// A `STRING` that may be a time of ISO 8601, because plain JSON has no other way to write one. Such a value keeps its
+    /// spelling, but has the order and the equality of its time.
+    TimeText,
+    /// A `STRING` that is JSON. With `has_times`, the texts that are taken out of it are [`SqlType::TimeText`].
+    Json {
+        has_times: bool,
+    },
+    /// A `STRING` of which only some values are JSON, so `5` may be a number or a string.
+    JsonOrText {
+        has_times: bool,
+    },
     Bytes,
     Date,
     Time,
+    /// The timestamp of ksqlDB and of declared columns: an instant in ms.
     Timestamp,
+    /// PostgreSQL's `timestamptz`: an instant in microseconds. `time.rs` describes the values.
+    Instant,
+    /// PostgreSQL's `timestamp`: what a clock shows, in microseconds. Beside an instant, that clock is in UTC.
+    LocalTimestamp,
     /// A length of time, whose value is its ms as a `BIGINT`. No topic holds it.
     Interval,
     Array(Box<SqlType>),
@@ -106,7 +122,66 @@ impl SqlType {
     }
 
     pub(crate) fn is_temporal(&self) -> bool {
-        matches!(self, SqlType::Date | SqlType::Time | SqlType::Timestamp)
+        matches!(self, SqlType::Date | SqlType::Time) || self.is_timestamp()
+    }
+
+    /// Returns whether the type is a timestamp, with or without a zone.
+    pub fn is_timestamp(&self) -> bool {
+        matches!(self, SqlType::Timestamp | SqlType::Instant | SqlType::LocalTimestamp)
+    }
+
+    /// Returns whether the values are ms that may have a fraction.
+    pub(crate) fn counts_ms(&self) -> bool {
+        self.is_timestamp() || *self == SqlType::Interval
+    }
+
+    /// Returns whether the values are texts.
+    pub fn is_text(&self) -> bool {
+        matches!(self, SqlType::String | SqlType::TimeText | SqlType::Json { .. } | SqlType::JsonOrText { .. })
+    }
+
+    /// Returns whether the values are texts of which some or all are JSON.
+    pub(crate) fn has_json(&self) -> bool {
+        matches!(self, SqlType::Json { .. } | SqlType::JsonOrText { .. })
+    }
+
+    /// Returns whether the values are texts that compare as times if they are times.
+    pub(crate) fn has_times(&self) -> bool {
+        matches!(self, SqlType::TimeText | SqlType::Json { has_times: true } | SqlType::JsonOrText { has_times: true })
+    }
+
+    /// Returns the type with other types in place of those within it that are not nested.
+    pub(crate) fn with_leaves(&self, replace: &dyn Fn(&SqlType) -> SqlType) -> SqlType {
+        match self {
+            SqlType::Array(items) => SqlType::array(items.with_leaves(replace)),
+            SqlType::Map(keys, values) => SqlType::map(keys.with_leaves(replace), values.with_leaves(replace)),
+            SqlType::Struct(fields) => {
+                SqlType::Struct(fields.iter().map(|(name, of)| (name.clone(), of.with_leaves(replace))).collect())
+            }
+            leaf => replace(leaf),
+        }
+    }
+
+    /// Returns the type of the column that a statement can declare for these values.
+    pub(crate) fn declarable(&self) -> SqlType {
+        self.with_leaves(&|leaf| match leaf {
+            _ if leaf.is_text() => SqlType::String,
+            _ if leaf.is_timestamp() => SqlType::Timestamp,
+            other => other.clone(),
+        })
+    }
+
+    /// Returns the type of a value that is computed from others. Its texts may be times if theirs may.
+    pub(crate) fn computed_from<'a>(self, sources: impl IntoIterator<Item = &'a SqlType>) -> SqlType {
+        if !sources.into_iter().any(|source| source.contains(SqlType::has_times)) {
+            return self;
+        }
+        self.with_leaves(&|leaf| match leaf {
+            SqlType::String => SqlType::TimeText,
+            SqlType::Json { .. } => SqlType::Json { has_times: true },
+            SqlType::JsonOrText { .. } => SqlType::JsonOrText { has_times: true },
+            other => other.clone(),
+        })
     }
 
     /// Returns the digits before and behind the point of an exact number.
@@ -168,13 +243,19 @@ impl SqlType {
 
     /// Returns the narrowest type that holds the values of both types.
     pub(crate) fn common(&self, other: &SqlType) -> Option<SqlType> {
-        use SqlType::{Array, BigInt, Date, Double, Integer, Map, Null, Struct, Timestamp};
+        use SqlType::{Array, BigInt, Date, Double, Integer, Json, Map, Null, Struct};
         Some(match (self, other) {
             _ if self == other => self.clone(),
             (Null, known) | (known, Null) => known.clone(),
             (Integer, BigInt) | (BigInt, Integer) => BigInt,
             (Double, number) | (number, Double) if number.is_number() => Double,
-            (Date, Timestamp) | (Timestamp, Date) => Timestamp,
+            (Date, time) | (time, Date) if time.is_timestamp() => time.clone(),
+            _ if self.is_timestamp() && other.is_timestamp() => SqlType::Instant,
+            (Json { .. }, Json { .. }) => Json { has_times: true },
+            _ if self.is_text() && other.is_text() && (self.has_json() || other.has_json()) => {
+                SqlType::JsonOrText { has_times: self.has_times() || other.has_times() }
+            }
+            _ if self.is_text() && other.is_text() => SqlType::TimeText,
             (Array(own), Array(other)) => SqlType::array(own.common(other)?),
             (Map(keys, values), Map(other_keys, others)) => {
                 SqlType::map(keys.common(other_keys)?, values.common(others)?)
@@ -198,11 +279,20 @@ impl SqlType {
 
     /// Returns whether `wider` holds every value of this type.
     pub(crate) fn widens_to(&self, wider: &SqlType) -> bool {
-        wider.common(self).as_ref() == Some(wider)
+        wider.common(self).is_some_and(|common| common.declarable() == wider.declarable())
     }
 }
 
-/// Returns whether a type is PostgreSQL's `JSON` or `JSONB`, which is a `STRING` here.
+/// Returns the type of a cast. Unlike a column, a cast says as in PostgreSQL whether a timestamp has a zone.
+pub(crate) fn cast_target(syntax: &TypeSyntax, named: &NamedTypes) -> Checked<SqlType> {
+    Ok(match (SqlType::resolve(syntax, named)?, syntax) {
+        (SqlType::Timestamp, TypeSyntax::Named(name, _)) if name.name() == "TIMESTAMP" => SqlType::LocalTimestamp,
+        (SqlType::Timestamp, _) => SqlType::Instant,
+        (other, _) => other,
+    })
+}
+
+/// Returns whether a type is PostgreSQL's `JSON` or `JSONB`, which a column holds as a `STRING`.
 pub(crate) fn names_json(syntax: &TypeSyntax, named: &NamedTypes) -> bool {
     let TypeSyntax::Named(name, numbers) = syntax else { return false };
     matches!(&*name.name(), "JSON" | "JSONB") && numbers.is_empty() && !named.contains_key(&name.name())
@@ -283,7 +373,10 @@ impl fmt::Display for SqlType {
                     fields.iter().map(|(name, of)| format!("{} {of}", quoted_name(name))).collect();
                 write!(f, "STRUCT<{}>", fields.join(", "))
             }
-            _ => f.write_str(PRIMITIVES.iter().find(|(_, of)| of == self).map_or("NULL", |(name, _)| name)),
+            _ => {
+                let own = self.declarable();
+                f.write_str(PRIMITIVES.iter().find(|(_, of)| *of == own).map_or("NULL", |(name, _)| name))
+            }
         }
     }
 }

@@ -12,6 +12,7 @@ impl SqlType {
             (Value::String(text), _) => text.clone(),
             (Value::Boolean(flag), _) => flag.to_string(),
             (Value::Float64(number), _) => float::text(*number),
+            (Value::Decimal(_), _) if self.counts_ms() => time::micros_text(time::micros(value).unwrap_or(0), self),
             (Value::Decimal(number), _) => decimal::plain_text(number),
             (Value::Bytes(bytes), _) => BASE64_STANDARD.encode(bytes),
             (Value::Int64(ms), SqlType::Interval) => time::interval_text(*ms),
@@ -36,16 +37,28 @@ impl SqlType {
 
     /// Returns a value of this type as `TO_JSON_STRING` does: times are texts, and decimals keep all digits.
     pub fn json(&self, value: &Value) -> String {
-        let member = |name: &str, of: &SqlType, value| format!("{}:{}", serde_json::Value::from(name), of.json(value));
+        self.json_with(value, &|_, _| None)
+    }
+
+    /// Like [`SqlType::json`]. `embedded` returns the JSON that stands for a text of a type, unless that text is to be quoted.
+    pub(crate) fn json_with(&self, value: &Value, embedded: &dyn Fn(&SqlType, &str) -> Option<String>) -> String {
+        let member = |name: &str, of: &SqlType, value| {
+            format!("{}:{}", serde_json::Value::from(name), of.json_with(value, embedded))
+        };
         match (value, self) {
-            (Value::Array(all), SqlType::Array(of)) => format!("[{}]", joined(all.iter().map(|it| of.json(it)), ",")),
+            (Value::Array(all), SqlType::Array(of)) => {
+                format!("[{}]", joined(all.iter().map(|it| of.json_with(it, embedded)), ","))
+            }
             (Value::Map(entries), SqlType::Map(keys, of)) => {
                 format!("{{{}}}", joined(entries.iter().map(|(key, value)| member(&keys.text(key), of, value)), ","))
             }
             (Value::Struct(values), SqlType::Struct(fields)) => {
                 format!("{{{}}}", joined(fields.iter().zip(values).map(|((name, of), it)| member(name, of, it)), ","))
             }
-            (Value::Int64(_), SqlType::Interval) => serde_json::Value::from(self.text(value)).to_string(),
+            (Value::String(text), _) if let Some(json) = embedded(self, text) => json,
+            (Value::Int64(_) | Value::Decimal(_), _) if self.counts_ms() => {
+                serde_json::Value::from(self.text(value)).to_string()
+            }
             (Value::Float64(number), _) if number.is_finite() => self.text(value),
             (Value::Null | Value::Boolean(_) | Value::Int32(_) | Value::Int64(_) | Value::Decimal(_), _) => {
                 self.text(value)

@@ -49,7 +49,7 @@ fn time_ms(column: &ResultColumn, cell: &str) -> Option<i64> {
     if column.of == SqlType::BigInt && TIME_NAMES.iter().any(|name| name.eq_ignore_ascii_case(&column.name)) {
         return cell.parse().ok();
     }
-    let may_be_time = [SqlType::Timestamp, SqlType::Date, SqlType::String].contains(&column.of);
+    let may_be_time = column.of.is_timestamp() || column.of.is_text() || column.of == SqlType::Date;
     let text = Some(cell).filter(|text| may_be_time && text.as_bytes().get(4) == Some(&b'-'))?;
     let in_utc = || TimeZone::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
     text.parse::<Timestamp>().ok().or_else(in_utc).map(Timestamp::as_millisecond)

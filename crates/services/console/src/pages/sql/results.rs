@@ -90,7 +90,7 @@ fn has_timestamps(of: &SqlType) -> bool {
     match of {
         SqlType::Array(inner) | SqlType::Map(_, inner) => has_timestamps(inner),
         SqlType::Struct(fields) => fields.iter().any(|(_, inner)| has_timestamps(inner)),
-        single => *single == SqlType::Timestamp,
+        single => single.is_timestamp(),
     }
 }
 

@@ -30,12 +30,11 @@ impl FinitePlanner<'_> {
         select.items.iter().try_for_each(|item| projector.add(item, &mut binder))?;
         let Projector { outputs, plain_names, .. } = projector;
         let columns = result_columns(&outputs);
-        let text_kinds = outputs.iter().map(|output| scope.text_kind(&output.value)).collect();
         let order = ResultOrder::bind(select, &outputs, &plain_names, &mut binder)?;
         let mut clauses = BlockClauses::bind(select, &mut binder, [order.keys.clone(), outputs].concat())?;
         let (rows, width) = from.operators(&mut clauses.of_input_rows(), select.filter.is_some());
-        let rows = order.apply(select, clauses.operators(select, rows, width)?, columns.len());
-        Ok(FiniteQuery { columns, plain_names, text_kinds, rows, depth: 0 })
+        let rows = order.apply(select, clauses.operators(select, rows, width)?, &columns);
+        Ok(FiniteQuery { columns, plain_names, rows, depth: 0 })
     }
 
     /// Lets a topology compute the rows. A key of their order that is no output becomes a further item of its `SELECT`.
@@ -62,15 +61,8 @@ impl FinitePlanner<'_> {
         let column = |at: usize| OutputColumn { name: String::new(), value: plan.outputs[at].value.as_column(at) };
         let values = positions.iter().copied().chain(0..names.len()).map(column).collect();
         let order = ResultOrder { keys: positions.into_iter().map(column).collect() };
-        let text_kinds = plan.text_kinds[..names.len()].to_vec();
         let rows = RowOperator::Topology(plan.into(), inner.into()).then(RowStep::Project(values));
-        Ok(FiniteQuery {
-            rows: order.apply(select, rows, names.len()),
-            columns,
-            plain_names: names,
-            text_kinds,
-            depth: 0,
-        })
+        Ok(FiniteQuery { rows: order.apply(select, rows, &columns), columns, plain_names: names, depth: 0 })
     }
 }
 

@@ -78,9 +78,9 @@ fn allowed_values(condition: &Expression) -> Option<(usize, RangeInclusive<i64>)
 
 /// Returns the position of a column, also if its ms are used as a timestamp.
 fn column(value: &Expression) -> Option<usize> {
-    let is_cast = value.operator == Operator::Cast && value.of == SqlType::Timestamp;
+    let is_cast = value.operator == Operator::Cast && value.of.is_timestamp();
     let is_converted = is_cast || value.site().is_some_and(|site| site.function.name == "FROM_UNIXTIME");
-    if is_converted { value.operands[0].column() } else { value.column() }
+    if is_converted { column(&value.operands[0]) } else { value.column() }
 }
 
 /// Returns an integer or an instant that is the same for all rows.

@@ -5,7 +5,7 @@ use super::planner::FinitePlanner;
 use crate::bare::ResultColumn;
 use crate::catalog::Relation;
 use crate::error::{Checked, Span};
-use crate::expression::{Binder, ColumnScope, Expression, Operator, ScopeColumn, TextKind};
+use crate::expression::{Binder, ColumnScope, Expression, Operator, ScopeColumn};
 use crate::finite::operators::{FiniteQuery, RecordBounds, RowOperator, RowStep, TopicScan};
 use crate::plan::{PlannedSource, QueryPlan, SourceField, check_single_row};
 use crate::syntax::tree::{Comparison, Identifier, JoinClause, JoinKind, RelationKind, Select, SourceName, SourceRows};
@@ -15,11 +15,10 @@ use std::rc::Rc;
 
 impl FinitePlanner<'_> {
     pub(super) fn from(&self, select: &Select) -> Checked<(FromClause, ColumnScope)> {
-        let has_times_in_texts = self.has_times_in_texts();
-        if let Some((from, scope)) = self.joined_by_time(select)? {
-            return Ok((from, ColumnScope { has_times_in_texts, ..scope }));
+        if let Some(joined) = self.joined_by_time(select)? {
+            return Ok(joined);
         }
-        let mut scope = ColumnScope { has_times_in_texts, ..ColumnScope::default() };
+        let mut scope = ColumnScope::default();
         if matches!(select.from.rows, SourceRows::Unnest(_)) {
             let mut from =
                 FromClause { inputs: vec![(FromInput::One, 0..0)], joins: vec![(JoinKind::Inner, Vec::new())] };
@@ -135,7 +134,6 @@ fn of_query(query: Rc<FiniteQuery>, source: &SourceName, scope: &mut ColumnScope
     for (ResultColumn { name: unique, of }, plain) in query.columns.iter().zip(&query.plain_names) {
         let is_shared = query.plain_names.iter().filter(|other| *other == plain).count() > 1;
         let name = if is_shared { unique } else { plain }.clone();
-        scope.text_kinds.insert(scope.width, query.text_kinds[values.len()]);
         values.push(Expression::leaf(Operator::Column(values.len()), of.clone(), source.name.span));
         let value = scope.next_position(of.clone());
         scope.columns.push(ScopeColumn { source: own, name, value, is_listed: true });
@@ -152,7 +150,6 @@ fn unnested(array: Expression, source: &SourceName, scope: &mut ColumnScope) -> 
         names.into_iter().flatten().map(|it| it.typed.clone()).find(|it| !it.is_empty()).unwrap_or("unnest".to_owned());
     // Without a name for its column, the alias stands for the item, so that `item.price` is a field.
     let own = source.alias.as_ref().filter(|_| !source.name.typed.is_empty()).map(Identifier::name).unwrap_or_default();
-    scope.text_kinds.insert(scope.width, scope.text_kind(&array));
     let column = ScopeColumn {
         source: Some(scope.add_source(own, array.span)?),
         name,
@@ -183,7 +180,6 @@ fn of_topic(relation: Relation, source: &SourceName, scope: &mut ColumnScope) ->
     let query = FiniteQuery {
         columns: fields.iter().map(|(name, of)| ResultColumn { name: name.clone(), of: of.clone() }).collect(),
         plain_names: fields.iter().map(|(name, _)| name.clone()).collect(),
-        text_kinds: vec![TextKind::Plain; fields.len()],
         depth: rows.depth(),
         rows,
     };
@@ -213,6 +209,6 @@ fn merge_columns(
         scope.columns.insert(0, ScopeColumn { source: None, name: side.name, value: value.clone(), is_listed });
     }
     let operator = Operator::Comparison(Comparison::Equal);
-    let operands = [own, other].map(|side| side.by_time_if(scope.has_times_in_texts)).into();
+    let operands = [own, other].map(Expression::sortable).into();
     Ok(Expression { operator, operands, of: SqlType::Boolean, span: name.span })
 }

@@ -1,5 +1,6 @@
 //! Plans `ORDER BY`, `DISTINCT`, `OFFSET` and `LIMIT`.
 
+use crate::bare::ResultColumn;
 use crate::error::Checked;
 use crate::expression::Binder;
 use crate::finite::operators::{RowOperator, RowStep};
@@ -47,23 +48,28 @@ impl ResultOrder {
             if select.distinct.as_ref().is_some_and(Vec::is_empty) && outputs.iter().all(|output| output.value != key) {
                 return Err(term.span.error("with DISTINCT, each key of ORDER BY must be selected"));
             }
-            let value = if keys.len() < select.order_by.len() { binder.sortable(key) } else { key };
+            let value = if keys.len() < select.order_by.len() { key.sortable() } else { key };
             keys.push(OutputColumn { name: String::new(), value });
         }
         Ok(ResultOrder { keys })
     }
 
-    /// Takes rows with the keys and so many outputs, and returns the outputs of the wanted rows.
-    pub(super) fn apply(&self, select: &Select, rows: RowOperator, outputs: usize) -> RowOperator {
+    /// Takes rows with the keys and these outputs, and returns the outputs of the wanted rows.
+    pub(super) fn apply(&self, select: &Select, rows: RowOperator, outputs: &[ResultColumn]) -> RowOperator {
         let keys = self.keys.len();
         let sort_keys = select.order_by.len();
         let end = select.limit.map_or(u64::MAX, |limit| limit.saturating_add(select.offset));
         let has_distinct_on = keys > sort_keys;
         let kept = if has_distinct_on { usize::MAX } else { end.try_into().unwrap_or(usize::MAX) };
+        let output_types = outputs.iter().map(|column| column.of.clone()).collect();
+        let key_types = self.keys[sort_keys..].iter().map(|key| key.value.of.clone()).collect();
         let steps = [
-            (select.distinct.is_some() && !has_distinct_on, RowStep::Distinct(keys..keys + outputs)),
+            (
+                select.distinct.is_some() && !has_distinct_on,
+                RowStep::Distinct(keys..keys + outputs.len(), output_types),
+            ),
             (sort_keys > 0, RowStep::Sort(select.order_by.iter().map(|(_, order)| *order).collect(), kept)),
-            (has_distinct_on, RowStep::Distinct(sort_keys..keys)),
+            (has_distinct_on, RowStep::Distinct(sort_keys..keys, key_types)),
             (select.limit.is_some() || select.offset > 0, RowStep::Limit(select.offset..end)),
             (keys > 0, RowStep::Strip(keys)),
         ];

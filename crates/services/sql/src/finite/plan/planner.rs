@@ -4,7 +4,7 @@ use crate::bare::ResultColumn;
 use crate::catalog::Relation;
 use crate::define::Definer;
 use crate::error::Checked;
-use crate::expression::{BindingRules, Expression, Operator, SubqueryPlanner, SubqueryResult, TextKind};
+use crate::expression::{BindingRules, Expression, Operator, SubqueryPlanner, SubqueryResult};
 use crate::finite::operators::{FiniteQuery, FiniteStatement, RowOperator};
 use crate::plan::Purpose;
 use crate::settings::NULLS;
@@ -45,24 +45,12 @@ impl<'a> FinitePlanner<'a> {
     }
 
     pub(crate) fn statement(&self, select: &Select) -> Checked<FiniteStatement> {
-        let was_known = self.has_times_in_texts();
-        let mut query = self.query(select);
-        // A part that was planned before the first inferred topic may get texts from it.
-        if self.has_times_in_texts() && !was_known {
-            self.subqueries.take();
-            query = self.query(select);
-        }
-        let query = query?;
+        let query = self.query(select)?;
         let mut names = std::collections::BTreeSet::new();
         if let Some(column) = query.columns.iter().find(|column| !names.insert(&column.name)) {
             return Err(select.span.error(format!("there are two columns {}; rename one with AS", column.name)));
         }
-        Ok(FiniteStatement { query, subqueries: self.subqueries.take(), has_times_in_texts: self.has_times_in_texts() })
-    }
-
-    /// Returns whether the statement reads plain JSON with inferred columns. All its parts then compare texts by their times.
-    pub(super) fn has_times_in_texts(&self) -> bool {
-        self.relations.borrow().values().any(Relation::is_inferred)
+        Ok(FiniteStatement { query, subqueries: self.subqueries.take() })
     }
 
     /// Gives an undeclared topic other columns in all later plans.
@@ -149,11 +137,6 @@ impl<'a> FinitePlanner<'a> {
             }
             parts.push((*operator, query));
         }
-        let kind_of = |at: usize| {
-            let typed = parts.iter().filter(|(_, part)| part.columns[at].of != SqlType::Null);
-            TextKind::of_any(typed.map(|(_, part)| part.text_kinds[at]))
-        };
-        let text_kinds = (0..columns.len()).map(kind_of).collect();
         let widened = |(operator, query): (SetOperator, FiniteQuery)| {
             let own = query
                 .columns
@@ -162,8 +145,11 @@ impl<'a> FinitePlanner<'a> {
                 .map(|(at, it)| Expression::leaf(Operator::Column(at), it.of.clone(), first.span));
             (operator, query.rows.with_values(own.zip(&columns).map(|(value, column)| value.cast_to(&column.of))))
         };
-        let rows = RowOperator::Combine(parts.into_iter().map(widened).collect());
-        Ok(FiniteQuery { columns, plain_names, text_kinds, depth: rows.depth(), rows })
+        let rows = RowOperator::Combine(
+            parts.into_iter().map(widened).collect(),
+            columns.iter().map(|it| it.of.clone()).collect(),
+        );
+        Ok(FiniteQuery { columns, plain_names, depth: rows.depth(), rows })
     }
 }
 
@@ -176,7 +162,6 @@ impl SubqueryPlanner for FinitePlanner<'_> {
         }
         let query = self.query(select).map_err(crate::error::SqlError::in_subquery)?;
         let types = query.columns.iter().map(|column| column.of.clone()).collect();
-        result.text_kind.get_or_init(|| query.text_kinds.last().copied().unwrap_or(TextKind::Plain));
         self.subqueries.borrow_mut().push((query, result));
         Ok(types)
     }

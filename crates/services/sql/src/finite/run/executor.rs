@@ -9,7 +9,7 @@ use crate::finite::operators::{RecordBounds, RowOperator, RowStep};
 use crate::plan::OutputColumn;
 use crate::settings::TOLERANCE;
 use crate::topology::Surroundings;
-use crate::types::{Computed, GroupKey, bad, row_bytes};
+use crate::types::{Computed, bad, row_bytes};
 use ottla_connector::Value;
 use ottla_connector::data::BadRecord;
 use std::cell::{Cell, RefCell};
@@ -72,7 +72,6 @@ pub(super) struct RowExecutor<'a> {
     pub(super) budget: &'a Arc<QueryBudget>,
     /// `errors.tolerance=all`.
     pub(super) skips: bool,
-    pub(super) has_times_in_texts: bool,
     pub(super) out: RefCell<&'a mut dyn ResultSink>,
     /// Whether the sink has got the columns, so that the statement cannot begin anew.
     pub(super) has_begun: Cell<bool>,
@@ -138,7 +137,7 @@ impl RowExecutor<'_> {
             RowOperator::Topology(plan, select) => self.run_topology(plan, select, take),
             RowOperator::Query(query) => self.run(&query.rows, take),
             RowOperator::Join(sides, join) => self.join(sides, join, take),
-            RowOperator::Combine(parts) => self.combine(parts, take),
+            RowOperator::Combine(parts, types) => self.combine(parts, types, take),
             RowOperator::Step(input, step) => self.step(input, step, take),
         }
     }
@@ -155,7 +154,7 @@ impl RowExecutor<'_> {
             RowStep::Group(grouping, rollup) => self.group(input, grouping, rollup, take),
             RowStep::Over(calls) => self.over(input, calls, take),
             RowStep::Sort(orders, kept) => self.sort(input, orders, *kept, take),
-            RowStep::Distinct(positions) => self.distinct(input, positions, take),
+            RowStep::Distinct(positions, types) => self.distinct(input, positions, types, take),
         }
     }
 
@@ -239,10 +238,6 @@ impl RowExecutor<'_> {
         result.or_else(|why| {
             if self.surroundings.is_lenient { Ok(Value::Null) } else { Err(bad(format!("{function}: {why}"))) }
         })
-    }
-
-    pub(super) fn group_key(&self, values: Vec<Value>) -> GroupKey {
-        GroupKey { values, has_times_in_texts: self.has_times_in_texts }
     }
 
     pub(super) fn memory(&self) -> HeldMemory<'_> {

@@ -36,27 +36,27 @@ impl RowExecutor<'_> {
         let levels = rollup_levels(grouping, rollup);
         let nulls = vec![Value::Null; grouping.keys.len()];
         let total = subtotal_keys(&nulls, &levels).next().unwrap_or_default();
+        let mut key = GroupKey { values: Vec::new(), types: grouping.keys.iter().map(|key| key.of.clone()).collect() };
         let mut numbers: HashMap<GroupKey, usize> =
-            (rollup.len() == nulls.len()).then_some((self.group_key(total), 0)).into_iter().collect();
+            (rollup.len() == nulls.len()).then_some((key.with_values(total), 0)).into_iter().collect();
         let uses = last_uses(grouping.keys.iter().chain(grouping.aggregates.iter().flat_map(|call| &call.operands)));
         let mut add = |key: &GroupKey, mut arguments: &[Value]| -> Flow {
             let number = numbers.get(key).copied().unwrap_or(numbers.len());
             if number == numbers.len() {
                 held.add(row_bytes(&key.values) + columns.len() * size_of::<Value>())?;
-                numbers.insert(self.group_key(key.values.clone()), number);
+                numbers.insert(key.with_values(key.values.clone()), number);
             }
             for (column, call) in columns.iter_mut().zip(&grouping.aggregates) {
                 column.add(number, arguments.split_off(..call.operands.len()).unwrap_or_default(), &mut held)?;
             }
             Ok(())
         };
-        let mut key = self.group_key(Vec::new());
         let mut arguments = Vec::new();
         self.run(input, &mut |mut row| {
             // No state changes before all expressions are computed, so a row that is skipped leaves no trace.
             self.take_values(&uses[..nulls.len()], &mut row, &mut key.values)?;
             self.take_values(&uses[nulls.len()..], &mut row, &mut arguments)?;
-            subtotal_keys(&key.values, &levels).try_for_each(|total| add(&self.group_key(total), &arguments))?;
+            subtotal_keys(&key.values, &levels).try_for_each(|total| add(&key.with_values(total), &arguments))?;
             add(&key, &arguments)
         })?;
         self.group_rows(numbers, &mut columns, nulls.len(), take)

@@ -3,10 +3,11 @@
 use super::executor::{EarlyEnd, Flow, HeldMemory, RowExecutor, RowTaker};
 use crate::finite::operators::{HashJoin, RowOperator};
 use crate::syntax::tree::{JoinKind, SetOperator};
-use crate::types::{GroupKey, RowKey, row_bytes};
+use crate::types::{GroupKey, RowKey, SqlType, row_bytes};
 use ottla_connector::Value;
 use std::collections::HashMap;
 use std::iter::repeat_n;
+use std::sync::Arc;
 
 /// The right side of a join.
 #[derive(Default)]
@@ -56,7 +57,12 @@ impl RowExecutor<'_> {
     }
 
     /// The parts up to the last one that needs a set are collected. Those behind it are only appended.
-    pub(super) fn combine(&self, parts: &[(SetOperator, RowOperator)], take: RowTaker<'_>) -> Flow {
+    pub(super) fn combine(
+        &self,
+        parts: &[(SetOperator, RowOperator)],
+        types: &Arc<[SqlType]>,
+        take: RowTaker<'_>,
+    ) -> Flow {
         let collected =
             parts.iter().rposition(|(operator, _)| *operator != SetOperator::UnionAll).map_or(0, |last| last + 1);
         let mut held = self.memory();
@@ -65,7 +71,7 @@ impl RowExecutor<'_> {
         for (operator, part) in &parts[..collected] {
             let mut shared = HashMap::new();
             self.run(part, &mut |row| {
-                let row = self.group_key(row);
+                let row = GroupKey { values: row, types: types.clone() };
                 match operator {
                     SetOperator::UnionAll | SetOperator::Union => {
                         add_member(&mut set, row, arrivals.next(), &mut held)?

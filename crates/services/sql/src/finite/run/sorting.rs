@@ -3,10 +3,11 @@
 use super::executor::{Flow, RowExecutor, RowTaker};
 use crate::finite::operators::RowOperator;
 use crate::syntax::tree::SortOrder;
-use crate::types::{compare_sorted, row_bytes};
+use crate::types::{GroupKey, SqlType, compare_sorted, row_bytes};
 use ottla_connector::Value;
 use std::collections::HashSet;
 use std::ops::Range;
+use std::sync::Arc;
 
 impl RowExecutor<'_> {
     /// Keeps at most twice as many rows as it returns. Equal rows stay in the order of their arrival.
@@ -36,12 +37,18 @@ impl RowExecutor<'_> {
         })
     }
 
-    pub(super) fn distinct(&self, input: &RowOperator, positions: &Range<usize>, take: RowTaker<'_>) -> Flow {
+    pub(super) fn distinct(
+        &self,
+        input: &RowOperator,
+        positions: &Range<usize>,
+        types: &Arc<[SqlType]>,
+        take: RowTaker<'_>,
+    ) -> Flow {
         let mut held = self.memory();
         let mut seen = HashSet::new();
         self.run(input, &mut |row| {
             let key = &row[positions.clone()];
-            if !seen.insert(self.group_key(key.to_vec())) {
+            if !seen.insert(GroupKey { values: key.to_vec(), types: types.clone() }) {
                 return Ok(());
             }
             held.add(row_bytes(key))?;

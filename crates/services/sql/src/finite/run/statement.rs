@@ -32,7 +32,6 @@ impl FiniteRun<'_> {
                 surroundings: &self.surroundings,
                 budget: &self.budget,
                 skips: self.skips,
-                has_times_in_texts: statement.has_times_in_texts,
                 out: RefCell::new(&mut *out),
                 has_begun: Cell::new(false),
                 left_out: RefCell::default(),
