@@ -13,6 +13,7 @@ mod follow;
 pub mod group;
 pub mod identity;
 mod partition;
+mod pipeline;
 mod produce;
 #[cfg(test)]
 mod script;
@@ -41,6 +42,7 @@ pub use data::{DataError, Decode, Encode, Encoded, Place};
 pub use follow::{Following, Replay, TableError};
 pub use group::{Assignor, Closing, Committed, GroupMember, Partitions};
 pub use partition::{TopicPartition, by_topic};
+pub use pipeline::{PIPELINED_MAX, pipelined};
 pub use produce::{
     Delivery, NewRecord, Producer, ProducerConfig, ProducerStatistics, Receipt, SendError, partition_of_key,
 };

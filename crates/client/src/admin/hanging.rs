@@ -4,6 +4,7 @@ use super::transactions::{ProducerState, Transaction, Transactions};
 use super::{Admin, List};
 use crate::cluster::RequestError;
 use crate::partition::TopicPartition;
+use crate::pipeline::pipelined;
 use ottla_wire::ErrorCode;
 use std::time::Duration;
 
@@ -35,8 +36,10 @@ impl List for HangingTransactions {
             return Ok(open);
         }
         let listed = open.iter().fold(Transactions::all(), |listed, (_, open)| listed.of_producer(open.producer));
-        for listing in admin.list(listed).await? {
-            match admin.describe(Transaction::of(&listing.id)).await {
+        let listed = admin.list(listed).await?;
+        let described = pipelined(listed.iter().map(|listing| admin.describe(Transaction::of(&listing.id)))).await;
+        for (listing, described) in listed.iter().zip(described) {
+            match described {
                 // The coordinator still writes markers to these partitions.
                 Ok(known) => {
                     open.retain(|(place, open)| open.producer != listing.producer || !known.partitions.contains(place));

@@ -4,6 +4,7 @@ use super::topics::metadata_request;
 use super::{Admin, ByPartition, item, missing, read};
 use crate::cluster::{CheckGoal, CheckedLeader, RequestError, Route};
 use crate::partition::TopicPartition;
+use crate::pipeline::pipelined;
 use ottla_host::{BoxFuture, CollectTree};
 use ottla_messages::api::{Api, Request};
 use ottla_wire::ErrorCode;
@@ -13,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A question about partitions. It must not matter if a leader is asked twice.
 pub(super) trait Question {
     /// The request for the partitions of one leader.
-    type Request: Request + Sync;
+    type Request: Request + Send + Sync;
     /// What the leader knows of a partition.
     type Found;
 
@@ -66,9 +67,13 @@ pub(super) async fn ask_checked<Q: Question>(
             }
         }
         let asked: BTreeSet<TopicPartition> = by_leader.values().flatten().cloned().collect_tree();
-        for (leader, places) in by_leader {
-            let request = question.request(&places, admin.timeout_ms());
-            match admin.once(None, &Route::Broker(leader), &request).await {
+        let mut requests = Vec::new();
+        for (leader, places) in &by_leader {
+            requests.push((Route::Broker(*leader), question.request(places, admin.timeout_ms())));
+        }
+        let replies = pipelined(requests.iter().map(|(route, request)| admin.once(None, route, request))).await;
+        for (places, reply) in by_leader.into_values().zip(replies) {
+            match reply {
                 Ok(reply) => results.extend(Q::results(&read(&reply)?)),
                 Err(error) => results.extend(places.into_iter().map(|place| (place, Err(error.clone())))),
             }

@@ -28,6 +28,7 @@ pub use groups::dead_letters::{
 pub use groups::lag::{Lag, PartitionLag};
 pub use groups::members::Members;
 pub use groups::offsets::Offsets;
+pub use groups::pending::PendingOffsets;
 pub use groups::share::{DeliveryState, ShareGroup, ShareOffset, ShareOffsets, ShareRange, ShareState};
 pub use groups::streams::{
     StreamsGroup, StreamsGroupDescription, StreamsMemberDescription, Subtopology, TaskProgress, Tasks,

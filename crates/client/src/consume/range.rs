@@ -1,4 +1,4 @@
-//! Reads a range of offsets with one fetch and without a consumer, for programs that jump around in a log.
+//! Reads ranges of offsets with one fetch and without a consumer, for programs that jump around in a log.
 
 use super::error::ConsumeError;
 use super::fetch::batch::{Batch, Part};
@@ -8,11 +8,15 @@ use crate::client::Client;
 use crate::cluster::{RequestError, Route};
 use crate::connection::Reply;
 use crate::partition::TopicPartition;
+use crate::pipeline::pipelined;
+use bytes::Bytes;
 use ottla_host::Monotonic;
 use ottla_messages::api::ApiKey;
-use ottla_messages::fetch::{self, FetchApi, FetchPartition, FetchRequest, FetchTopic};
+use ottla_messages::fetch::{self, FetchApi, FetchPartition, FetchRequest, FetchTopic, PartitionData};
 use ottla_wire::batch::BatchError;
-use ottla_wire::{ApiVersion, ErrorCode};
+use ottla_wire::ids::BrokerId;
+use ottla_wire::{ApiVersion, ErrorCode, Records};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -54,7 +58,7 @@ impl Client {
         let (cluster, route) = (self.cluster(), Route::Leader(place.topic.clone(), place.partition));
         let (deadline, mut failures) = (cluster.deadline(), 0);
         loop {
-            let reply = self.fetch_range(&route, &request(place, range), deadline).await;
+            let reply = self.fetch_range(&route, &request(&[(place, range)]), deadline).await;
             match reply.and_then(|reply| RangeRecords::of(&reply, place, range)) {
                 Err(error) if error.may_pass() || error.code().is_some_and(is_elsewhere) => {
                     failures += 1;
@@ -64,6 +68,36 @@ impl Client {
                 result => return result,
             }
         }
+    }
+
+    /// Fetches records of many partitions with one request to each leader, and returns a result for each range.
+    ///
+    /// A result is None if the leader has refused or has sent no whole batch. A leader exceeds `bytes_max` only for the first
+    /// range that has records. Nothing is retried: [`Client::read_range`] does that for one range, and names the cause.
+    pub async fn read_ranges(&self, ranges: &[(TopicPartition, ReadRange)]) -> Vec<Option<RangeRecords>> {
+        let cluster = self.cluster();
+        let deadline = cluster.deadline();
+        let mut results = vec![None; ranges.len()];
+        let mut names: Vec<&str> = ranges.iter().map(|(place, _)| place.topic.as_str()).collect();
+        names.dedup();
+        let Ok(image) = cluster.topics(&names, deadline).await else { return results };
+        let mut by_leader: BTreeMap<(BrokerId, bool), Vec<usize>> = BTreeMap::new();
+        let mut seen = BTreeSet::new();
+        // A fetch names a partition only once.
+        for (index, (place, range)) in ranges.iter().enumerate().filter(|(_, (place, _))| seen.insert(place)) {
+            if let Some((leader, _)) = image.leader(&place.topic, place.partition) {
+                by_leader.entry((leader, range.is_committed)).or_default().push(index);
+            }
+        }
+        let fetches = pipelined(by_leader.iter().map(|((leader, _), indexes)| async move {
+            let led: Vec<_> = indexes.iter().map(|index| (&ranges[*index].0, &ranges[*index].1)).collect();
+            let reply = self.fetch_range(&Route::Broker(*leader), &request(&led), deadline).await.ok()?;
+            RangeRecords::of_each(&reply, &led)
+        }));
+        for (indexes, fetched) in by_leader.values().zip(fetches.await) {
+            indexes.iter().zip(fetched.unwrap_or_default()).for_each(|(index, records)| results[*index] = records);
+        }
+        results
     }
 
     async fn fetch_range(
@@ -78,18 +112,23 @@ impl Client {
     }
 }
 
-fn request<'r>(place: &'r TopicPartition, range: &ReadRange) -> FetchRequest<'r> {
-    let partition = FetchPartition {
+/// Returns the request for ranges with the same isolation.
+fn request<'r>(ranges: &[(&'r TopicPartition, &ReadRange)]) -> FetchRequest<'r> {
+    let partition = |(place, range): &(&TopicPartition, &ReadRange)| FetchPartition {
         partition: place.partition,
         fetch_offset: range.offsets.start,
         partition_max_bytes: range.bytes_max,
         ..Default::default()
     };
-    let topic = FetchTopic { topic: place.topic.as_str().into(), partitions: vec![partition], ..Default::default() };
+    let topics = ranges.chunk_by(|(one, _), (next, _)| one.topic == next.topic).map(|alike| FetchTopic {
+        topic: alike[0].0.topic.as_str().into(),
+        partitions: alike.iter().map(partition).collect(),
+        ..Default::default()
+    });
     FetchRequest {
-        max_bytes: range.bytes_max,
-        isolation_level: i8::from(range.is_committed),
-        topics: vec![topic],
+        max_bytes: ranges.iter().fold(0, |sum, (_, range)| range.bytes_max.saturating_add(sum)),
+        isolation_level: i8::from(ranges.iter().any(|(_, range)| range.is_committed)),
+        topics: topics.collect(),
         ..Default::default()
     }
 }
@@ -107,16 +146,36 @@ impl RangeRecords {
         }
         // A broker sends no partition at all to a client that is over its quota.
         let data = data.ok_or_else(|| refused(ErrorCode::THROTTLING_QUOTA_EXCEEDED))?;
+        Ok(RangeRecords::read(data, reply.frame(), place, range))
+    }
+
+    /// Each result gets a copy of its bytes, because it would otherwise keep those of all partitions in memory.
+    fn of_each(reply: &Reply<FetchApi>, ranges: &[(&TopicPartition, &ReadRange)]) -> Option<Vec<Option<RangeRecords>>> {
+        let response = reply.body().ok()?;
+        let mut sent = BTreeMap::new();
+        for topic in &response.responses {
+            sent.extend(topic.partitions.iter().map(|data| ((topic.topic.as_ref(), data.partition_index), data)));
+        }
+        let of_range = |(place, range): &(&TopicPartition, &ReadRange)| {
+            let data = sent.get(&(place.topic.as_str(), place.partition)).filter(|data| data.error_code == 0)?;
+            let own = Bytes::copy_from_slice(data.records?.bytes());
+            let data = PartitionData { records: Some(Records::Bytes(&own)), ..(*data).clone() };
+            Some(RangeRecords::read(&data, &own, place, range)).filter(|read| read.reached > range.offsets.start)
+        };
+        Some(ranges.iter().map(of_range).collect())
+    }
+
+    fn read(data: &PartitionData<'_>, frame: &Bytes, place: &TopicPartition, range: &ReadRange) -> RangeRecords {
         let mut good = Read::at(range.offsets.start);
-        let damage = read(data, reply.frame(), range.is_committed, &mut good).err();
+        let damage = read(data, frame, range.is_committed, &mut good).err();
         good.parts.retain(|part| part.first_offset() < range.offsets.end);
-        Ok(RangeRecords {
+        RangeRecords {
             reached: good.next.offset,
             bytes: data.records.map_or(0, |records| records.bytes().len()),
             place: Arc::new(place.clone()),
             parts: good.parts,
             damage: damage.filter(|_| good.next.offset < range.offsets.end),
-        })
+        }
     }
 }
 

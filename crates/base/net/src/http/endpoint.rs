@@ -1,16 +1,16 @@
 //! Requests to an endpoint that settings name by its URL, such as that of an identity provider.
 
-use super::{Proxy, Request, Response, Route, handshake};
+use super::pool::{ConnectionPool, OpenConnection};
+use super::{Proxy, Request, Response, Route};
 use crate::tls::{ClientTls, Lookup, Renewed, TlsError, TlsSettings};
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
+use http_body_util::Full;
 use hyper::header::{ACCEPT, HOST, HeaderValue};
 use hyper::http::uri::Authority;
 use hyper::{HeaderMap, StatusCode, Uri};
 use ottla_host::BoxFuture;
 use ottla_host::Host;
 use std::io;
-use std::pin::pin;
 use std::time::Duration;
 
 /// Longest time from the connection to the end of the answer.
@@ -25,14 +25,31 @@ const HOP_BY_HOP: [&str; 7] =
 /// Characters of a refusal that its error repeats.
 const EXCERPT_CHARS: usize = 200;
 
-/// An endpoint that answers with JSON over HTTP or HTTPS. Each request has a connection of its own, and redirections are not
-/// followed: only the URL that the user has named is reached.
+/// An endpoint that answers with JSON over HTTP or HTTPS. Redirections are not followed: only the URL that the user has named
+/// is reached.
+///
+/// Requests that may be repeated share connections that stay open. Any other request has a new connection and is sent once.
 pub struct HttpEndpoint {
     uri: Uri,
     authority: Authority,
     /// None for `http://`.
     tls: Option<Renewed<ClientTls>>,
     proxy: Option<Proxy>,
+    pool: ConnectionPool,
+}
+
+/// Whether a request may reach the server twice. A server may close an idle connection while a request is on its way.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Repetition {
+    Harmless,
+    Forbidden,
+}
+
+impl Repetition {
+    /// A repeated PUT or DELETE may get another response than the first, so only reads are harmless by their method.
+    fn of(request: &Request) -> Repetition {
+        if request.method().is_safe() { Repetition::Harmless } else { Repetition::Forbidden }
+    }
 }
 
 /// Why a URL cannot be used.
@@ -94,7 +111,7 @@ impl HttpEndpoint {
         let authority =
             uri.authority().filter(|it| !it.host().trim_matches(['[', ']']).is_empty()).ok_or_else(unusable)?.clone();
         let tls = is_encrypted.then(|| TlsSettings::read(find)).transpose()?;
-        Ok(HttpEndpoint { uri, authority, tls: tls.map(Renewed::client), proxy: None })
+        Ok(HttpEndpoint { uri, authority, tls: tls.map(Renewed::client), proxy: None, pool: ConnectionPool::default() })
     }
 
     /// Returns this endpoint behind a proxy, if one is given.
@@ -119,7 +136,8 @@ impl HttpEndpoint {
     /// As [`HttpEndpoint::get`].
     pub async fn send(&self, host: &Host, mut request: Request) -> Result<Bytes, HttpError> {
         *request.uri_mut() = self.uri.clone();
-        checked(self.exchange(host, request, EXCHANGE_MAX, ANSWER_BYTES_MAX).await?)
+        let repetition = Repetition::of(&request);
+        checked(self.within(host, EXCHANGE_MAX, self.exchange(host, request, repetition, ANSWER_BYTES_MAX)).await?)
     }
 
     /// Sends a request whose path and query are appended to the URL's path, and returns the response of any status. A
@@ -130,60 +148,67 @@ impl HttpEndpoint {
     pub fn call<'a>(
         &'a self,
         host: &'a Host,
+        request: Request,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<Response, HttpError>> {
+        let repetition = Repetition::of(&request);
+        self.call_with(host, request, timeout, repetition)
+    }
+
+    /// Like [`HttpEndpoint::call`], for a caller that knows more of the request than its method.
+    pub(super) fn call_with<'a>(
+        &'a self,
+        host: &'a Host,
         mut request: Request,
         timeout: Duration,
+        repetition: Repetition,
     ) -> BoxFuture<'a, Result<Response, HttpError>> {
         Box::pin(async move {
             let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
             let target = format!("{}{target}", self.uri.path().trim_end_matches('/'));
             *request.uri_mut() = target.parse().map_err(|error| HttpError::Connect(io::Error::other(error)))?;
             remove_hop_by_hop(request.headers_mut());
-            let mut response = self.exchange(host, request, timeout, RESPONSE_BYTES_MAX).await?;
+            let mut response =
+                self.within(host, timeout, self.exchange(host, request, repetition, RESPONSE_BYTES_MAX)).await?;
             remove_hop_by_hop(response.headers_mut());
             Ok(response)
         })
     }
 
-    async fn exchange(
+    async fn within(
         &self,
         host: &Host,
-        mut request: Request,
         timeout: Duration,
-        bytes_max: usize,
+        exchange: BoxFuture<'_, Result<Response, HttpError>>,
     ) -> Result<Response, HttpError> {
-        request.headers_mut().remove(HOST);
-        let late = host.tasks.sleep_until(host.clock.monotonic() + timeout);
-        tokio::select! {
-            biased;
-            answered = Box::pin(self.try_exchange(host, request, bytes_max)) => answered,
-            () = late => Err(HttpError::TimedOut),
-        }
+        let answered = host.within(timeout, exchange).await.unwrap_or(Err(HttpError::TimedOut));
+        answered.inspect_err(|_| self.pool.clear())
     }
 
-    async fn try_exchange(&self, host: &Host, request: Request, bytes_max: usize) -> Result<Response, HttpError> {
-        let route = Route { authority: &self.authority, tls: self.tls.as_ref(), proxy: self.proxy.as_ref() };
-        let mut request = request.map(Full::new);
-        route.address(&mut request).map_err(HttpError::Connect)?;
-        let stream = route.connect(host).await.map_err(HttpError::Connect)?;
-        let (mut sender, connection) = handshake(stream).await?;
-        let mut answer = pin!(async move {
-            let (head, body) = sender.send_request(request).await?.into_parts();
-            let body = Limited::new(body, bytes_max).collect().await;
-            let body = body.map_err(|error| match error.downcast::<hyper::Error>() {
-                Ok(broken) => HttpError::Broken(*broken),
-                Err(other) => {
-                    debug_assert!(other.is::<LengthLimitError>(), "a body breaks off or is too long");
-                    HttpError::TooLong
+    fn exchange<'a>(
+        &'a self,
+        host: &'a Host,
+        request: Request,
+        repetition: Repetition,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<Response, HttpError>> {
+        Box::pin(async move {
+            let route = Route { authority: &self.authority, tls: self.tls.as_ref(), proxy: self.proxy.as_ref() };
+            let mut request = request.map(Full::new);
+            request.headers_mut().remove(HOST);
+            route.address(&mut request).map_err(HttpError::Connect)?;
+            if repetition == Repetition::Forbidden {
+                return OpenConnection::open(host, &route).await?.exchange(request, bytes_max).await;
+            }
+            if let Some(mut kept) = self.pool.take(host) {
+                match kept.exchange(request.clone(), bytes_max).await {
+                    Err(HttpError::Broken(_)) => {}
+                    answered => return answered.inspect(|_| self.pool.keep(kept)),
                 }
-            })?;
-            Ok(Response::from_parts(head, body.to_bytes()))
-        });
-        tokio::select! {
-            biased;
-            answered = &mut answer => return answered,
-            ended = connection => ended?,
-        }
-        answer.await
+            }
+            let mut new = OpenConnection::open(host, &route).await?;
+            new.exchange(request, bytes_max).await.inspect(|_| self.pool.keep(new))
+        })
     }
 }
 

@@ -6,6 +6,7 @@ mod message;
 mod names;
 mod nodes;
 mod origin;
+mod pool;
 mod proxy;
 mod route;
 mod server;

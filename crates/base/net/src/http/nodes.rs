@@ -1,5 +1,6 @@
 //! Requests to whichever node of a service is available.
 
+use super::endpoint::Repetition;
 use super::{EndpointError, HttpEndpoint, HttpError, Request, Response};
 use crate::tls::Lookup;
 use hyper::header::{AUTHORIZATION, HeaderValue};
@@ -76,7 +77,10 @@ impl Nodes {
             let Node { url, endpoint, authorization } = &self.all[index];
             let mut request = request.clone();
             request.headers_mut().extend(authorization.clone().map(|value| (AUTHORIZATION, value)));
-            let called = endpoint.call(host, request, timeout).await;
+            let called = match failover {
+                Failover::Always(_) => endpoint.call_with(host, request, timeout, Repetition::Harmless).await,
+                Failover::IfUnsent(_) => endpoint.call(host, request, timeout).await,
+            };
             if called.is_err() {
                 self.first.store(index + 1, Ordering::Relaxed);
             }

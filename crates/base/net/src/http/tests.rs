@@ -103,6 +103,48 @@ fn node_without_a_response_is_tried_last_afterwards() {
     runtime.stop(PATIENCE);
 }
 
+/// Starts a server that responds to two requests of each connection, and closes it after the third. It reports each request.
+fn start_closing() -> (SocketAddr, mpsc::Receiver<String>) {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let (seen, requests) = mpsc::channel();
+    let serve = move |number: usize, stream: TcpStream| {
+        let mut lines = BufReader::new(&stream).lines().map_while(Result::ok);
+        for count in 1..=3 {
+            let Some(first) = lines.next() else { return };
+            lines.find(String::is_empty);
+            seen.send(format!("{number} {}", first.trim_end_matches(" HTTP/1.1"))).unwrap();
+            if count < 3 && !first.contains("/drop") {
+                write!(&stream, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").unwrap();
+            } else {
+                return;
+            }
+        }
+    };
+    std::thread::spawn(move || {
+        for (number, stream) in listener.incoming().enumerate() {
+            let serve = serve.clone();
+            std::thread::spawn(move || serve(number, stream.unwrap()));
+        }
+    });
+    (address, requests)
+}
+
+#[test]
+fn reads_share_a_connection_and_a_write_is_never_sent_twice() {
+    let runtime = Runtime::start(2).unwrap();
+    let host = runtime.host();
+    let (address, requests) = start_closing();
+    let endpoint = HttpEndpoint::new(&format!("http://{address}"), &|_| None).unwrap();
+    let call = |method, path| runtime.block_on(endpoint.call(&host, request(method, path, "").unwrap(), PATIENCE));
+    for path in ["/a", "/b", "/c"] {
+        assert_eq!(call(Method::GET, path).unwrap().status(), 200);
+    }
+    assert!(matches!(call(Method::POST, "/drop"), Err(HttpError::Broken(_))));
+    assert_eq!(Vec::from_iter(requests.try_iter()), ["0 GET /a", "0 GET /b", "0 GET /c", "1 GET /c", "2 POST /drop"]);
+    runtime.stop(PATIENCE);
+}
+
 #[test]
 fn connections_are_limited_and_end_with_their_server() {
     let runtime = Runtime::start(2).unwrap();

@@ -5,6 +5,7 @@ pub(super) mod dead_letters;
 pub(super) mod lag;
 pub(super) mod members;
 pub(super) mod offsets;
+pub(super) mod pending;
 mod several;
 pub(super) mod share;
 pub(super) mod streams;
@@ -14,6 +15,7 @@ use crate::admin::{Admin, Delete, Describe, List, is_unsupported, item, missing,
 use crate::cluster::{RequestError, Route};
 use crate::group::{Partitions, read_assignment};
 use crate::partition::TopicPartition;
+use crate::pipeline::pipelined;
 use ottla_host::CollectTree;
 use ottla_messages::api::ApiKey;
 use ottla_messages::consumer_group_describe::{self, ConsumerGroupDescribeRequest};
@@ -219,11 +221,7 @@ impl Delete for Vec<Group> {
 
     /// Each group is deleted by its own coordinator.
     async fn delete(self, admin: &Admin) -> Result<Self::Deleted, RequestError> {
-        let mut results = Vec::new();
-        for group in self {
-            results.push(delete(admin, &group).await);
-        }
-        Ok(results)
+        Ok(pipelined(self.iter().map(|group| boxed(delete(admin, group)))).await)
     }
 }
 

@@ -6,9 +6,9 @@ use crate::admin::topics::Topic;
 use crate::admin::topics::log_offsets::{At, LogOffsets};
 use crate::admin::{Admin, Alter, ByPartition, Delete, Describe, item, missing, read};
 use crate::cluster::{RequestError, Route};
-use crate::connection::CallError;
 use crate::group::{Committed, OffsetFetch};
 use crate::partition::{TopicPartition, by_topic};
+use crate::pipeline::pipelined;
 use ottla_host::CollectTree;
 use ottla_messages::offset_commit::{
     self, OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
@@ -26,7 +26,7 @@ const OUTSIDE: i32 = -1;
 /// OffsetFetch's answer for a partition without an offset.
 const NONE: i64 = -1;
 /// Later versions of OffsetFetch name topics by id only.
-const WITH_NAMES: ApiVersion = ApiVersion(offset_fetch::TOPIC_IDS.since - 1);
+pub(super) const WITH_NAMES: ApiVersion = ApiVersion(offset_fetch::TOPIC_IDS.since - 1);
 
 /// The offsets of a group.
 #[derive(Clone, Debug)]
@@ -65,9 +65,9 @@ impl Offsets {
     /// Returns every partition that is mentioned with its place. A partition goes before its topic.
     pub(super) async fn mentioned(&self, admin: &Admin) -> Result<BTreeMap<TopicPartition, At>, RequestError> {
         let mut places = BTreeMap::new();
-        for (topic, at) in &self.topics {
-            let description = admin.describe(Topic::named(topic)).await?;
-            let partitions = description.partitions.iter();
+        let described = pipelined(self.topics.iter().map(|(topic, _)| admin.describe(Topic::named(topic)))).await;
+        for ((topic, at), description) in self.topics.iter().zip(described) {
+            let partitions = description?.partitions.into_iter();
             places.extend(partitions.map(|found| (TopicPartition::new(topic, found.partition), *at)));
         }
         places.extend(self.partitions.iter().cloned());
@@ -105,32 +105,14 @@ impl Question for Offsets {
     type Found = BTreeMap<TopicPartition, Committed>;
 
     async fn ask(admin: &Admin, route: &Route, groups: &[&str]) -> Result<ByGroup<Self::Found>, RequestError> {
-        match fetch(admin, route, groups).await {
-            // During an upgrade to Kafka 3.0, a newer broker names an older one as the coordinator of several groups.
-            Err(RequestError::NoAnswer(CallError::Encode(_))) if groups.len() > 1 => {
-                let mut results = Vec::new();
-                for group in groups {
-                    results.extend(fetch(admin, route, &[group]).await?);
-                }
-                Ok(results)
-            }
-            results => results,
-        }
+        let request = fetch_request(groups);
+        let reply = admin.once(Some(WITH_NAMES), route, &request).await?;
+        let groups = request.groups(read(&reply)?, reply.version());
+        Ok(groups.iter().map(|group| (group.group_id.to_string(), fetched(group))).collect())
     }
 }
 
-async fn fetch(
-    admin: &Admin,
-    route: &Route,
-    groups: &[&str],
-) -> Result<ByGroup<BTreeMap<TopicPartition, Committed>>, RequestError> {
-    let request = fetch_request(groups);
-    let reply = admin.once(Some(WITH_NAMES), route, &request).await?;
-    let groups = request.groups(read(&reply)?, reply.version());
-    Ok(groups.iter().map(|group| (group.group_id.to_string(), fetched(group))).collect())
-}
-
-fn fetch_request<'a>(groups: &[&'a str]) -> OffsetFetch<'a> {
+pub(super) fn fetch_request<'a>(groups: &[&'a str]) -> OffsetFetch<'a> {
     let asked = |&group: &&'a str| OffsetFetchRequestGroup {
         group_id: group.into(),
         topics: None,
@@ -229,7 +211,13 @@ pub(super) async fn resolve(
     places: BTreeMap<TopicPartition, At>,
 ) -> Result<BTreeMap<TopicPartition, i64>, RequestError> {
     let mut offsets = BTreeMap::new();
-    let mut left: Vec<(TopicPartition, At)> = places.into_iter().collect();
+    let mut left = Vec::new();
+    for (place, at) in places {
+        match at {
+            At::Offset(offset) => drop(offsets.insert(place, offset)),
+            at => left.push((place, at)),
+        }
+    }
     // Partitions with the same place are asked for at once.
     while let Some((_, at)) = left.first().cloned() {
         let (same, others): (Vec<_>, Vec<_>) = left.into_iter().partition(|(_, other)| *other == at);

@@ -1,9 +1,10 @@
 //! Requests about many groups at once, each sent to the broker that coordinates them.
 
 use crate::admin::ask::PASSING;
-use crate::admin::{Admin, is_unsupported, item, missing, read};
+use crate::admin::{Admin, boxed, is_unsupported, item, missing, read};
 use crate::cluster::{RequestError, Route};
 use crate::connection::CallError;
+use crate::pipeline::pipelined;
 use ottla_messages::find_coordinator::FindCoordinatorRequest;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
@@ -16,7 +17,7 @@ const GROUPS_MAX: usize = 500;
 pub(super) type ByGroup<T> = Vec<(String, Result<T, RequestError>)>;
 
 /// A question about groups. It must not matter if a coordinator is asked twice.
-pub(super) trait Question {
+pub(super) trait Question: 'static {
     /// What the coordinator knows of a group.
     type Found: Clone + Send;
 
@@ -42,14 +43,11 @@ pub(super) async fn ask<Q: Question>(
     while !left.is_empty() {
         let (routes, refused) = coordinators(admin, &left).await?;
         results.extend(refused.into_iter().map(|(group, error)| (group.to_owned(), Err(error))));
+        let mut calls = Vec::new();
         for (route, groups) in &routes {
-            for some in groups.chunks(GROUPS_MAX) {
-                match Q::ask(admin, route, some).await {
-                    Ok(found) => results.extend(found),
-                    Err(error) => results.extend(some.iter().map(|&group| (group.to_owned(), Err(error.clone())))),
-                }
-            }
+            calls.extend(groups.chunks(GROUPS_MAX).map(|some| boxed(ask_coordinator::<Q>(admin, route, some))));
         }
+        results.extend(pipelined(calls).await.into_iter().flatten());
         left.retain(|&group| results.get(group).is_some_and(|result| result.as_ref().is_err_and(has_moved)));
         failures += 1;
         let pause = cluster.pause_after(failures);
@@ -61,6 +59,22 @@ pub(super) async fn ask<Q: Question>(
     }
     let mut take = |group: &str| if has_repeats { results.get(group).cloned() } else { results.remove(group) };
     Ok(groups.iter().map(|group| take(group).unwrap_or_else(|| Err(missing(format_args!("group {group}"))))).collect())
+}
+
+async fn ask_coordinator<Q: Question>(admin: &Admin, route: &Route, groups: &[&str]) -> ByGroup<Q::Found> {
+    match Q::ask(admin, route, groups).await {
+        Ok(found) => found,
+        // During an upgrade to Kafka 3.0, a newer broker names an older one as the coordinator of several groups.
+        Err(RequestError::NoAnswer(CallError::Encode(_))) if groups.len() > 1 => {
+            let mut results = Vec::new();
+            for group in groups {
+                let found = Q::ask(admin, route, &[group]).await;
+                results.extend(found.unwrap_or_else(|error| vec![((*group).to_owned(), Err(error))]));
+            }
+            results
+        }
+        Err(error) => groups.iter().map(|&group| (group.to_owned(), Err(error.clone()))).collect(),
+    }
 }
 
 fn has_moved(error: &RequestError) -> bool {

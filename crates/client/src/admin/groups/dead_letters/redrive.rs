@@ -23,6 +23,7 @@ use crate::admin::topics::ranges::RangeReader;
 use crate::cluster::RequestError;
 use crate::group::{Committed, GroupMember, Partitions};
 use crate::partition::TopicPartition;
+use crate::pipeline::pipelined;
 use crate::produce::{NewRecord, SendError};
 use crate::transaction::{Outcome, Transaction, Transactional};
 use ottla_host::CollectTree;
@@ -409,17 +410,15 @@ async fn topics_of(admin: &Admin, group: &str) -> Result<BTreeSet<String>, Reque
 
 /// Returns the groups with offsets of a topic, as far as the user may see them.
 async fn readers(admin: &Admin, topic: &str) -> Vec<String> {
-    let mut readers = Vec::new();
-    for group in admin.list(Groups::all()).await.unwrap_or_default() {
+    let groups = admin.list(Groups::all()).await.unwrap_or_default();
+    let reads = pipelined(groups.iter().map(|group| async move {
         let places: Vec<TopicPartition> = match group.kind.eq_ignore_ascii_case("share") {
             true => admin.describe(ShareOffsets::of(&group.name)).await.unwrap_or_default().into_keys().collect(),
             false => admin.describe(Offsets::of(&group.name)).await.unwrap_or_default().into_keys().collect(),
         };
-        if places.iter().any(|place| place.topic == topic) {
-            readers.push(group.name);
-        }
-    }
-    readers
+        places.iter().any(|place| place.topic == topic).then(|| group.name.clone())
+    }));
+    reads.await.into_iter().flatten().collect()
 }
 
 fn unwritten(error: impl std::error::Error + Send + Sync + 'static) -> RedriveError {
