@@ -4,7 +4,7 @@ use crate::settings::Filter;
 use ottla_client::admin::{
     self, ByPartition, ConfigKind, GroupListing, LogOffsets, Setting, SettingSource, ShareOffsets,
 };
-use ottla_client::{Admin, At, CallError, Committed, Groups, Offsets, RequestError, TopicPartition};
+use ottla_client::{Admin, At, CallError, Committed, Groups, Offsets, RequestError, TopicPartition, pipelined};
 use ottla_metadata::settings::describe::Configs;
 use ottla_wire::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -72,9 +72,10 @@ pub(crate) async fn settings(
     names: &[&str],
 ) -> Result<BTreeMap<String, Result<Settings, RequestError>>, RequestError> {
     let mut found = BTreeMap::new();
-    for some in names.chunks(TOPICS_MAX) {
-        let wanted: Vec<admin::Configs> = some.iter().map(|&name| admin::Configs::of(kind, name)).collect();
-        for (&name, settings) in some.iter().zip(admin.describe(wanted).await?) {
+    let wanted = |some: &[&str]| Vec::from_iter(some.iter().map(|&name| admin::Configs::of(kind, name)));
+    let pages = pipelined(names.chunks(TOPICS_MAX).map(|some| admin.describe(wanted(some)))).await;
+    for (some, page) in names.chunks(TOPICS_MAX).zip(pages) {
+        for (&name, settings) in some.iter().zip(page?) {
             found.insert(name.to_owned(), settings.map(Settings::of));
         }
     }
@@ -127,10 +128,8 @@ pub async fn groups(admin: &Admin, filter: &Filter) -> Result<Vec<Group>, Reques
     for (group, offsets) in others.into_iter().zip(admin.describe(wanted).await?) {
         groups.push(Group::of(group, or_none(offsets)));
     }
-    for group in shares {
-        let offsets = share_offsets(admin, &group.name).await;
-        groups.push(Group::of(group, offsets));
-    }
+    let starts = pipelined(shares.iter().map(|group| Box::pin(share_offsets(admin, &group.name)))).await;
+    groups.extend(shares.into_iter().zip(starts).map(|(group, starts)| Group::of(group, starts)));
     Ok(groups)
 }
 

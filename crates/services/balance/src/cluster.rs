@@ -5,7 +5,7 @@ use ottla_client::admin::{
     Acl, AclFilter, Broker, Brokers, Configs, Election, LogDir, LogDirs, Pattern, Reassignment, Reassignments,
     ReplicaLog, ReplicaLogDescription, Replicas, ResourceKind, Setting, Topic, TopicDescription, Topics,
 };
-use ottla_client::{Admin, RequestError, TopicPartition, Wait};
+use ottla_client::{Admin, RequestError, TopicPartition, Wait, pipelined};
 use ottla_host::CollectTree;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
@@ -100,8 +100,8 @@ impl Cluster for Remote<'_> {
         for topic in self.topics()? {
             names.remove(&topic.name);
         }
-        for name in names {
-            match self.admin.describe(Topic::named(name)).wait() {
+        for described in pipelined(names.into_iter().map(|name| self.admin.describe(Topic::named(name)))).wait() {
+            match described {
                 Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => return Ok(false),
                 Err(error) if error.code().is_none() => return Err(error),
                 Ok(_) | Err(_) => {}

@@ -7,6 +7,7 @@
 //! A search keeps no state. It ends at a limit and returns a cursor, with which any node goes on.
 #![forbid(unsafe_code)]
 
+mod ahead;
 mod compose;
 mod cursor;
 pub mod display;

@@ -3,17 +3,20 @@
 use super::cursor::Cursor;
 use super::error::{InputError, SearchError};
 use super::query::Query;
-use super::run::{Searches, fetch_range};
+use super::run::Searches;
+use crate::ahead::ReadAhead;
 use crate::display::{Decoder, RawRecord, correct};
+use ottla_client::Client;
 use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::data::Part;
-use ottla_client::{Client, TopicPartition};
 use std::sync::Arc;
 
 /// The most records that are read at once, and the most memory that they hold.
 pub const ORIGINALS_MAX: usize = 10_000;
 const BYTES_MAX: usize = 32 << 20;
 const FETCH_BYTES: i32 = 1 << 20;
+/// The first fetch of a partition, if it goes with that of another one.
+const AHEAD_BYTES: i32 = 64 << 10;
 
 /// A record with its stored bytes. Nothing in it is masked, so it must not be shown.
 #[derive(Debug)]
@@ -51,10 +54,13 @@ impl Searches {
     ) -> Result<Vec<Original>, SearchError> {
         let (offsets, matcher) = (Arc::new(offsets(wanted)?), self.matcher(query)?);
         let (mut originals, mut bytes_left): (Vec<Original>, _) = (Vec::new(), BYTES_MAX);
+        let mut ahead = ReadAhead::new(client, &query.topic);
+        let from =
+            |offset, bytes_max| ReadRange { offsets: offset..i64::MAX, bytes_max, is_committed: query.is_committed };
         while let Some(&(partition, offset)) = offsets.get(originals.len()) {
-            let range =
-                ReadRange { offsets: offset..i64::MAX, bytes_max: FETCH_BYTES, is_committed: query.is_committed };
-            let fetched = Box::pin(fetch_range(client, &TopicPartition::new(&query.topic, partition), &range)).await?;
+            let partitions = || offsets[originals.len()..].chunk_by(|one, next| one.0 == next.0);
+            let upcoming = || partitions().map(|own| (own[0].0, from(own[0].1, AHEAD_BYTES))).collect();
+            let fetched = ahead.fetch(partition, from(offset, FETCH_BYTES), &upcoming).await?;
             let (offsets, done, correction) = (offsets.clone(), originals.len(), correction.clone());
             let work = move |decoder: &Decoder<'_>| {
                 copies(decoder, fetched.clone(), &offsets[done..], correction.as_ref(), bytes_left)

@@ -7,6 +7,7 @@ use super::matcher::{Matcher, Pass};
 use super::plan::{Plan, Searched, Window};
 use super::query::{KeyScope, Query, Start};
 use super::spans::{Spans, is_remote, logs, spans};
+use crate::ahead::ReadAhead;
 use crate::display::{Decoder, Hit, Mask, Masks};
 use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::data::Part;
@@ -270,13 +271,21 @@ impl Turn<'_> {
         if query.is_narrowed() {
             plan.expect_few_hits();
         }
+        let mut ahead = ReadAhead::new(client, &query.topic);
+        let range = |window: &Window| ReadRange {
+            offsets: window.offsets.clone(),
+            bytes_max: window.bytes_max,
+            is_committed: query.is_committed,
+        };
         while let Some(window) = plan.next_window() {
             let now = self.searches.host.clock.monotonic();
             if now >= deadline + OVERTIME || now >= deadline && plan.has_seen_all_partitions() {
                 break;
             }
-            match Box::pin(self.search(search, &window)).await {
-                Ok((searched, remark)) => {
+            let upcoming = || plan.upcoming_windows().iter().map(|window| (window.partition, range(window))).collect();
+            match ahead.fetch(window.partition, range(&window), &upcoming).await {
+                Ok(fetched) => {
+                    let (searched, remark) = Box::pin(self.search(&search.matcher, &window, fetched)).await;
                     found.add_remarks(remark);
                     plan.take(&window, searched);
                 }
@@ -292,15 +301,17 @@ impl Turn<'_> {
         Ok(Found { hits, searched: found.total - rest.count(), rest, is_full, ..found })
     }
 
-    async fn search(&self, search: &Search<'_>, window: &Window) -> Result<(Searched, Option<String>), RequestError> {
-        let Search { client, query, matcher, .. } = search;
-        let Window { partition, offsets, bytes_max, .. } = window.clone();
-        let (place, clock) = (TopicPartition::new(&query.topic, partition), &self.searches.host.clock);
-        let range = ReadRange { offsets: offsets.clone(), bytes_max, is_committed: query.is_committed };
-        let fetched = Box::pin(fetch_range(client, &place, &range)).await?;
+    async fn search(
+        &self,
+        matcher: &Arc<Matcher>,
+        window: &Window,
+        fetched: RangeRecords,
+    ) -> (Searched, Option<String>) {
+        let Window { partition, offsets, .. } = window.clone();
+        let clock = &self.searches.host.clock;
         let (reached, bytes, began) = (fetched.reached, fetched.bytes, clock.monotonic());
         if window.is_backwards && (offsets.start + 1..offsets.end).contains(&reached) {
-            return Ok((Searched { reached, bytes, ..Searched::default() }, None));
+            return (Searched { reached, bytes, ..Searched::default() }, None);
         }
         let window = window.clone();
         let work = move |pass: &mut Pass<'_>| (pass.search(&window, fetched.clone()), pass.remark.take());
@@ -311,7 +322,7 @@ impl Turn<'_> {
             searched.reached = offsets.end;
         }
         searched.is_slow = clock.monotonic().since(began) > SLOW_WINDOW;
-        Ok((searched, remark))
+        (searched, remark)
     }
 
     /// Returns None if the work has panicked.

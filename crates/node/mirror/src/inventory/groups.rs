@@ -4,7 +4,7 @@ use super::facts::{Group, Inventory, Part};
 use super::scope::{PROBE, Scope};
 use crate::query::{self, Settings};
 use ottla_client::admin::{AclFilter, ConfigKind, ConfigResources};
-use ottla_client::{Admin, Offsets, RequestError};
+use ottla_client::{Admin, Offsets, RequestError, pipelined};
 use ottla_host::CollectTree;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeSet;
@@ -30,10 +30,12 @@ pub(super) async fn read_details(
     }
     if may_hide_groups(admin).await {
         inventory.miss(Part::Groups, None, &"the login may describe neither the cluster nor every group");
-        for name in scope.rules.groups.include.texts().iter().filter(|_| !scope.rules.groups.admits(PROBE)) {
-            if scope.rules.groups.admits(name)
-                && let Err(error) = query::or_none(admin.describe(Offsets::of(name)).await)
-            {
+        let groups = &scope.rules.groups;
+        let named =
+            Vec::from_iter(groups.include.texts().iter().filter(|name| !groups.admits(PROBE) && groups.admits(name)));
+        let found = pipelined(named.iter().map(|name| admin.describe(Offsets::of(*name)))).await;
+        for (name, found) in named.into_iter().zip(found) {
+            if let Err(error) = query::or_none(found) {
                 inventory.miss(Part::Offsets, Some(name), &error);
             }
         }

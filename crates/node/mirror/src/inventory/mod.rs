@@ -18,6 +18,7 @@ pub(crate) use scope::PROBE;
 pub use scope::Scope;
 
 use crate::registry::Registry;
+use futures_util::future::{OptionFuture, try_join};
 use ottla_client::admin::ClusterId;
 use ottla_client::{Admin, RequestError};
 use ottla_host::BoxFuture;
@@ -53,14 +54,16 @@ pub(crate) async fn complete(
     scope: Scope<'_>,
     inventory: &mut Inventory,
 ) -> Result<(), RequestError> {
-    Box::pin(access::read(admin, scope, inventory)).await;
-    Box::pin(topics::read_details(admin, scope, inventory)).await?;
-    Box::pin(groups::read_details(admin, scope, inventory)).await?;
-    if let Some(registry) = registry {
-        match Box::pin(crate::registry::read(registry)).await {
-            Ok(schemas) => inventory.schemas = Some(schemas),
-            Err(trouble) => inventory.miss(Part::Schemas, None, &trouble.cause),
-        }
+    let of_brokers = async {
+        Box::pin(access::read(admin, scope, inventory)).await;
+        Box::pin(topics::read_details(admin, scope, inventory)).await?;
+        Box::pin(groups::read_details(admin, scope, inventory)).await
+    };
+    let of_registry = async { Ok(OptionFuture::from(registry.map(crate::registry::read)).await) };
+    let ((), schemas) = try_join(Box::pin(of_brokers), Box::pin(of_registry)).await?;
+    match schemas.transpose() {
+        Ok(schemas) => inventory.schemas = schemas,
+        Err(trouble) => inventory.miss(Part::Schemas, None, &trouble.cause),
     }
     Ok(())
 }

@@ -19,6 +19,17 @@ const QUIET: Duration = Duration::from_secs(5);
 /// The time for which the closed source has to be unchanged, so that writes which passed before the fence have landed.
 const SETTLED: Duration = Duration::from_secs(2);
 
+/// The samples that a switch takes after the source's last client has stopped, with the requests between them.
+const SAMPLES: u32 = 6;
+
+/// Returns how long applications wait after the last of them has left the source, from the times of a comparison and a sample.
+///
+/// One comparison runs while the source is watched for quiet, and one after its topics are closed.
+#[must_use]
+pub fn expected_wait(comparison: Duration, sample: Duration) -> Duration {
+    QUIET.max(comparison) + SETTLED + comparison + sample * SAMPLES
+}
+
 /// The end of a partition on the source.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct End {
@@ -113,6 +124,12 @@ impl Watch {
             active.insert(Activity::Members(name.clone(), reader.members.clone()));
         }
         if active.is_empty() && now >= self.since + QUIET { Ok(()) } else { Err(active) }
+    }
+
+    /// Returns whether only time is missing until the source is quiet: it has no readers and no open transactions.
+    #[must_use]
+    pub fn is_idle(&self) -> bool {
+        self.quiet(Duration::MAX).is_ok()
     }
 
     /// Returns Ok if the source's records have not changed for a while and `ours` are its high watermarks. Groups that

@@ -6,6 +6,7 @@ use crate::inventory::{Inventory, Part, WithoutAcl, acl_name};
 use crate::plan::{access, settings};
 use crate::status::Trouble;
 use ottla_client::admin::{Acl, AclFilter};
+use ottla_client::pipelined;
 use ottla_host::CollectTree;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -72,8 +73,10 @@ pub(super) async fn copy_acls(round: &mut Round<'_>, here: &Inventory) -> Result
     let added = changes.write.iter().map(|name| all[name].clone()).collect();
     let refused = copy::acls(&round.here, added).await.map_err(|error| trouble_here(&error))?;
     changes.write.iter().filter(|_| refused.is_empty()).for_each(|name| entries.finish(round, name));
-    for name in &changes.remove {
-        round.here.delete(AclFilter::only(all[name].clone())).await.map_err(|error| trouble_here(&error))?;
+    let removals =
+        pipelined(changes.remove.iter().map(|name| round.here.delete(AclFilter::only(all[name].clone())))).await;
+    for (name, removal) in changes.remove.iter().zip(removals) {
+        removal.map_err(|error| trouble_here(&error))?;
         entries.finish(round, name);
     }
     let cause = |error| format!("An ACL of the source is refused here: {error}.");
@@ -97,8 +100,9 @@ pub(super) async fn copy_quotas(round: &mut Round<'_>, here: &Inventory) -> Resu
     let values = |side: &Inventory| side.quotas.iter().map(|(name, limit)| (name.clone(), limit.value)).collect_tree();
     let entries = Entries { kind: QUOTA, source: values(&round.source), ours: values(here) };
     let changes = entries.begin(round).await?;
-    for name in &changes.write {
-        match copy::quota(&round.here, &round.source.quotas[name]).await {
+    let writes = pipelined(changes.write.iter().map(|name| copy::quota(&round.here, &round.source.quotas[name]))).await;
+    for (name, write) in changes.write.iter().zip(writes) {
+        match write {
             Ok(()) => entries.finish(round, name),
             Err(error) => {
                 let cause = format!("A quota of the source is refused here: {error}.");
@@ -106,8 +110,10 @@ pub(super) async fn copy_quotas(round: &mut Round<'_>, here: &Inventory) -> Resu
             }
         }
     }
-    for name in &changes.remove {
-        copy::remove_quota(&round.here, &here.quotas[name]).await.map_err(|error| trouble_here(&error))?;
+    let removals =
+        pipelined(changes.remove.iter().map(|name| copy::remove_quota(&round.here, &here.quotas[name]))).await;
+    for (name, removal) in changes.remove.iter().zip(removals) {
+        removal.map_err(|error| trouble_here(&error))?;
         entries.finish(round, name);
     }
     Ok(refused)
@@ -129,8 +135,10 @@ pub(super) async fn copy_group_settings(round: &mut Round<'_>, here: &Inventory)
     }
     by_group.retain(|group, _| [&round.source, here].iter().all(|side| side.has_seen_of(Part::GroupSettings, group)));
     let mut refused = Vec::new();
-    for (group, changes) in by_group {
-        match copy::group_settings(&round.here, group, &changes).await {
+    let writes =
+        pipelined(by_group.iter().map(|(group, changes)| copy::group_settings(&round.here, group, changes))).await;
+    for ((group, changes), write) in by_group.into_iter().zip(writes) {
+        match write {
             Ok(()) => changes
                 .set
                 .keys()

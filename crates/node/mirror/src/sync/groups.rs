@@ -8,7 +8,7 @@ use crate::plan::points::{Point, Points, Progress, Released};
 use crate::query::{self, GroupOffsets};
 use crate::status::{Positions, Trouble};
 use ottla_client::admin::{At, ByPartition, LogOffsets, ShareOffsets};
-use ottla_client::{Admin, Offsets, RequestError, TopicPartition};
+use ottla_client::{Admin, Offsets, RequestError, TopicPartition, pipelined};
 use ottla_host::CollectTree;
 use ottla_metadata::mirror::{MEMBER_ID, State};
 use ottla_wire::ErrorCode;
@@ -47,17 +47,17 @@ struct Plan {
 }
 
 /// Copies the offsets in mirror topics. A failure is an obstacle, and the round goes on.
-pub(super) async fn copy(round: &mut Round<'_>, points: &mut Points, findings: &mut Findings) {
-    if let Err(trouble) = try_copy(round, points, findings).await {
+pub(super) async fn copy(round: &mut Round<'_>, findings: &mut Findings) {
+    if let Err(trouble) = try_copy(round, findings).await {
         let cause = format!("The offsets of groups are not copied. {}", trouble.cause);
         findings.obstacles.push(Trouble::new(cause, trouble.remedy).of_mirror());
     }
 }
 
-async fn try_copy(round: &mut Round<'_>, points: &mut Points, findings: &mut Findings) -> Result<(), Trouble> {
+async fn try_copy(round: &mut Round<'_>, findings: &mut Findings) -> Result<(), Trouble> {
     let states: States = round.copies().into_iter().map(|copy| (copy.name, copy.settings.state)).collect_tree();
     if states.is_empty() {
-        *points = Points::default();
+        *round.points = Points::default();
         round.journal.positions = Positions::default();
         return Ok(());
     }
@@ -65,8 +65,8 @@ async fn try_copy(round: &mut Round<'_>, points: &mut Points, findings: &mut Fin
     let groups = in_copies(round.source.groups.clone(), &states);
     findings.groups = groups.len();
     let ends = round.source.partitions().map(|(place, partition)| (place, partition.end)).collect_tree();
-    points.push(Point { groups: groups.clone(), ends });
-    let released = release(round, points, &states).await.map_err(|error| trouble_here(&error))?;
+    round.points.push(Point { groups: groups.clone(), ends });
+    let released = release(round, &states).await.map_err(|error| trouble_here(&error))?;
     let here = look_here(round, &states).await.map_err(|error| trouble_here(&error))?;
     if let Some(released) = released {
         commit(round, released, &here, &states, findings).await?;
@@ -105,7 +105,7 @@ fn places(round: &Round<'_>, states: &States) -> Vec<TopicPartition> {
 }
 
 /// Returns the newest point whose records are here. A switch does not wait for the topics that stay on the source.
-async fn release(round: &Round<'_>, points: &mut Points, states: &States) -> Result<Option<Released>, RequestError> {
+async fn release(round: &mut Round<'_>, states: &States) -> Result<Option<Released>, RequestError> {
     let awaited =
         if states.values().any(|state| *state == State::Draining) { State::Draining } else { State::Mirroring };
     let mut released = None;
@@ -118,8 +118,8 @@ async fn release(round: &Round<'_>, points: &mut Points, states: &States) -> Res
             let is_awaited = states.get(&place.topic) == Some(&awaited);
             ours.insert(place, Progress { stable: stable.ok(), is_awaited });
         }
-        released = points.release(round.site.host.clock.monotonic(), &ours).or(released);
-        if points.is_empty() {
+        released = round.points.release(round.site.host.clock.monotonic(), &ours).or(released);
+        if round.points.is_empty() {
             break;
         }
     }
@@ -145,9 +145,11 @@ async fn commit(
     round.journal.positions.ahead = names(|plan| plan.is_ahead).collect_tree();
     round.journal.expose(names(|plan| !plan.due.offsets.is_empty()).collect(), released.stuck).await?;
     let mut busy = BTreeSet::new();
-    for (name, plan) in plans {
+    let due = plans.iter().map(|(name, plan)| Box::pin(crate::copy::offsets(&round.here, name, &plan.due, MEMBER_ID)));
+    let results = pipelined(due).await;
+    for ((name, plan), result) in plans.into_iter().zip(results) {
         let drains = plan.due.offsets.keys().any(|place| states.get(&place.topic) == Some(&State::Draining));
-        match crate::copy::offsets(&round.here, &name, &plan.due, MEMBER_ID).await {
+        match result {
             Ok(()) => round.journal.remember(KIND, &name, &plan.memory),
             Err(error) if is_busy(&error) && !drains => drop(busy.insert(name)),
             Err(error) => findings.obstacles.push(uncommitted(&name, &error).of_mirror()),
@@ -161,13 +163,17 @@ async fn commit(
 /// names the group meanwhile.
 async fn remove_deleted(round: &mut Round<'_>, here: &Here, states: &States) {
     let mut memories: BTreeMap<String, Memory> = round.journal.all(KIND);
-    for (name, mut gone) in copied(round.journal) {
-        let theirs = round.source.groups.get(&name);
+    let mut deleted = copied(round.journal);
+    deleted.retain(|name, gone| {
+        let theirs = round.source.groups.get(name);
         gone.retain(|place, _| {
             states.contains_key(&place.topic) && theirs.is_none_or(|it| !it.offsets.contains_key(place))
         });
-        let is_seen = round.rules.groups.admits(&name) && round.source.has_seen_of(Part::Offsets, &name);
-        if gone.is_empty() || !is_seen || !matches!(remove(round, here, &name, &gone).await, Ok(true)) {
+        !gone.is_empty() && round.rules.groups.admits(name) && round.source.has_seen_of(Part::Offsets, name)
+    });
+    let removals = pipelined(deleted.iter().map(|(name, gone)| Box::pin(remove(round, here, name, gone)))).await;
+    for ((name, gone), removal) in deleted.into_iter().zip(removals) {
+        if !matches!(removal, Ok(true)) {
             continue;
         }
         let mut memory = memories.remove(&name).unwrap_or_default();

@@ -3,6 +3,7 @@
 
 mod access;
 mod groups;
+mod interlude;
 mod journal;
 mod new_schemas;
 mod round;
@@ -132,6 +133,7 @@ impl<'a> Task<'a> {
         let is_own = |name: &str| MirrorTopic::find(&image, name).is_some_and(|topic| topic.mirror == mirror.name);
         let scope =
             Scope { rules: &rules, topics: &|name| rules.copies_topic(name) || is_own(name), position_topics: &[] };
+        let offsets_due = self.site.host.clock.monotonic() + INTERVAL;
         let positions = inventory::positions(&source.admin(), scope).await;
         let mut round = Round {
             site: self.site,
@@ -144,13 +146,16 @@ impl<'a> Task<'a> {
             scope,
             source: positions.map_err(|error| trouble_asking(&error))?,
             journal: &mut self.journal,
+            points: &mut self.points,
+            offsets_due,
+            grown_groups: BTreeSet::new(),
         };
         Box::pin(topics::copy(&mut round, findings)).await?;
-        Box::pin(groups::copy(&mut round, &mut self.points, findings)).await;
+        Box::pin(groups::copy(&mut round, findings)).await;
         let now = self.site.host.clock.monotonic();
         if now >= self.next_whole {
             self.slow = Box::pin(self.whole.run(&mut round, &findings.obstacles)).await?;
-            // A large registry must leave most of the time to the offsets. A single slow round has only met a timeout.
+            // A large registry must not be read all the time. A single slow round has only met a timeout.
             let taken = self.site.host.clock.monotonic().since(now);
             let usual = taken.min(std::mem::replace(&mut self.last_whole_took, taken));
             self.next_whole = now + WHOLE_ROUND_INTERVAL.max(usual * 4);

@@ -3,12 +3,13 @@
 use super::journal::Journal;
 use crate::compare::BrokerServices;
 use crate::inventory::{Inventory, Scope, Topic};
+use crate::plan::points::Points;
 use crate::plan::topics::Side;
 use crate::registry::Registry;
 use crate::settings::{Registries, RegistryAccess, Rules};
 use crate::status::{Obstacle, SyncReport, Trouble, listed};
 use ottla_client::{Admin, Client};
-use ottla_host::Host;
+use ottla_host::{Host, Monotonic};
 use ottla_metadata::Image;
 use ottla_metadata::mirror::{Mirror, MirrorTopic};
 use ottla_metadata::settings::describe::Configs;
@@ -53,6 +54,11 @@ pub(super) struct Round<'a> {
     /// The source's positions and topics. A whole round adds the other parts.
     pub(super) source: Inventory,
     pub(super) journal: &'a mut Journal,
+    pub(super) points: &'a mut Points,
+    /// When the offsets are copied again, if the round lasts that long.
+    pub(super) offsets_due: Monotonic,
+    /// The groups that have got offsets in further partitions since `source` was read.
+    pub(super) grown_groups: BTreeSet<String>,
 }
 
 /// A topic here that is a copy of the source's.

@@ -1,5 +1,6 @@
 //! Copies schemas, and remembers which contexts of the registry here are in the mode IMPORT for that.
 
+use super::interlude::beside;
 use super::journal::Journal;
 use super::round::{Round, Site};
 use crate::copy::{Importer, reopen};
@@ -15,11 +16,11 @@ pub(super) async fn copy(
     importer: &mut Importer,
     ours: &Inventory,
 ) -> Result<Vec<Trouble>, Trouble> {
-    let Some((wanted, ours)) = round.source.schemas.as_ref().zip(ours.schemas.as_ref()) else { return Ok(Vec::new()) };
+    let Some((wanted, ours)) = round.source.schemas.clone().zip(ours.schemas.as_ref()) else { return Ok(Vec::new()) };
     let Some(target) = round.registry(|both| &both.target)? else { return Ok(Vec::new()) };
     wanted.contexts().into_iter().for_each(|context| round.journal.remember(IMPORTING, context, &true));
     round.journal.flush().await?;
-    importer.copy(&target, wanted, ours).await
+    beside(round, Box::pin(importer.copy(&target, &wanted, ours))).await
 }
 
 /// Lets the registry here take new schemas again.

@@ -1,5 +1,6 @@
 //! A whole round: it copies what changes seldom, reads this cluster again, and reports what the comparison finds.
 
+use super::interlude::beside;
 use super::new_schemas::{self, NewSchemas};
 use super::round::{Findings, Round, trouble_here};
 use super::{access, schemas, starts, switched, topics};
@@ -47,9 +48,7 @@ impl WholeRounds {
         }
         let needs_task = self.new_schemas.as_ref().is_none_or(NewSchemas::is_spent);
         let schemas_end = if needs_task { Box::pin(new_schemas::end(round)).await } else { None };
-        let registry = round.registry(|both| &both.source)?;
-        let completed = inventory::complete(&round.there, registry.as_ref(), round.scope, &mut round.source).await;
-        completed.map_err(|error| trouble_asking(&error))?;
+        complete_source(round).await?;
         topics::copy_settings(round, &mut findings).await?;
         starts::check(round, &mut findings).await?;
         let before = take_here(round).await?;
@@ -58,7 +57,8 @@ impl WholeRounds {
             Ok(()) => {
                 explained = self.copy(round, &before, &mut findings).await;
                 if let Some(offset) = schemas_end.filter(|_| round.source.schemas.is_some() && before.schemas.is_some())
-                    && let Some((source, target)) = registry.zip(round.registry(|both| &both.target)?)
+                    && let Some((source, target)) =
+                        round.registry(|both| &both.source)?.zip(round.registry(|both| &both.target)?)
                 {
                     self.new_schemas = Some(NewSchemas::start(round, source, target, offset));
                 }
@@ -101,7 +101,7 @@ impl WholeRounds {
     }
 
     /// Returns this cluster after the copy. If nothing new differed before it, that inventory still holds.
-    async fn read_again(&mut self, round: &Round<'_>, mut here: Inventory) -> Result<Inventory, Trouble> {
+    async fn read_again(&mut self, round: &mut Round<'_>, mut here: Inventory) -> Result<Inventory, Trouble> {
         let mut found = differences(round, &here);
         let mut is_outdated = !found.is_subset(&self.lasting);
         for pause in PAUSES_MS {
@@ -137,9 +137,21 @@ fn check_continuity(round: &mut Round<'_>) -> Result<(), Trouble> {
     Ok(())
 }
 
-async fn take_here(round: &Round<'_>) -> Result<Inventory, Trouble> {
+async fn complete_source(round: &mut Round<'_>) -> Result<(), Trouble> {
+    let registry = round.registry(|both| &both.source)?;
+    let admin = round.there.clone();
+    let mut source = round.source.clone();
+    let reading = Box::pin(inventory::complete(&admin, registry.as_ref(), round.scope, &mut source));
+    beside(round, reading).await.map_err(|error| trouble_asking(&error))?;
+    round.source = source;
+    Ok(())
+}
+
+async fn take_here(round: &mut Round<'_>) -> Result<Inventory, Trouble> {
     let registry = round.registry(|both| &both.target)?;
-    inventory::take(&round.here, registry.as_ref(), round.scope).await.map_err(|error| trouble_here(&error))
+    let admin = round.here.clone();
+    let reading = inventory::take(&admin, registry.as_ref(), round.scope);
+    beside(round, reading).await.map_err(|error| trouble_here(&error))
 }
 
 /// Returns the differences that concern the mirror. Leaders report the lag of a topic until it drains, and each round
@@ -150,6 +162,7 @@ fn differences(round: &Round<'_>, here: &Inventory) -> BTreeSet<Difference> {
         let state = ours.and_then(Topic::mirror).filter(|it| it.mirror == round.mirror.name).map(|it| it.state);
         match difference.kind {
             Kind::GroupAhead => false,
+            Kind::ExtraOffsets if round.grown_groups.contains(&difference.item) => false,
             Kind::ExtraTopic => true,
             kind if kind.row().weight == Weight::Lag => state == Some(State::Draining),
             // A topic that takes writes here differs by design.

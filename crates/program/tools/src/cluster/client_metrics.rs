@@ -4,7 +4,7 @@ use crate::connection::{Bootstrap, Trouble};
 use crate::failure::{Failure, While};
 use crate::output::{self, json};
 use ottla_client::admin::{ConfigKind, ConfigResources, Configs};
-use ottla_client::{Admin, Wait};
+use ottla_client::{Admin, Wait, pipelined};
 use ottla_host::real::Runtime;
 use ottla_metadata::random_uuid;
 use serde_json::{Value, json};
@@ -142,9 +142,10 @@ fn describe(admin: &Admin, name: Option<&str>) -> Result<(), Trouble> {
             ));
         }
     }
-    for name in names {
+    let described = pipelined(names.iter().map(|name| admin.describe(subscription(name)))).wait();
+    for (name, settings) in names.into_iter().zip(described) {
         output::line(format_args!("Client metrics configs for {name} are:"));
-        let settings = admin.describe(subscription(&name)).wait()?;
+        let settings = settings?;
         let configs = settings.iter().map(|setting| (&setting.name, setting.value.clone()));
         json::item(|| json!({ "name": name, "configs": configs.collect::<Value>() }));
         for setting in settings {

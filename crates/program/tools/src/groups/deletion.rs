@@ -83,7 +83,7 @@ fn places(
             places.extend(named(topic)?);
             continue;
         }
-        match whole(admin, topic) {
+        match whole(admin, topic).wait() {
             Ok(partitions) => places.extend(partitions),
             Err(error) if error.code().is_some() => {
                 let text = Trouble::from(error).to_string();

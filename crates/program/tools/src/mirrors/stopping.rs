@@ -26,7 +26,7 @@ pub(super) const SCHEMAS_MAY_BE_MISSING: &str =
 pub(super) fn stop(target: &mut Target, view: &MirrorView, selected: &Patterns) -> Result<(), Failure> {
     let copies: Vec<&TopicView> = view.topics.iter().filter(|topic| topic.settings.state.is_copy()).collect();
     target.set_state(&copies, State::Stopping)?;
-    let is_meant = |name: &str| view.topics.iter().any(|topic| topic.name == name);
+    let is_meant = |name: &String| view.topics.binary_search_by(|topic| topic.name.cmp(name)).is_ok();
     let left = |now: &MirrorView| -> Vec<String> {
         let open = now.partitions().filter(|(place, it)| it.state != State::Stopped && is_meant(&place.topic));
         open.map(|(place, _)| place.to_string()).collect()

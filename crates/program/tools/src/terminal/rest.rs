@@ -2,6 +2,7 @@
 
 use crate::failure::Failure;
 use crate::survey::printable;
+use ottla_client::pipelined;
 use ottla_host::real::Runtime;
 use ottla_net::http::header::{ACCEPT, CONTENT_TYPE, HeaderValue};
 use ottla_net::http::{Failover, Method, Nodes, NodesError, Response, StatusCode, escape, request};
@@ -38,6 +39,17 @@ impl RestServer<'_> {
 
     /// Returns any response. A change goes to the next node only if nothing was sent.
     pub(super) fn send(&self, method: Method, target: &str, body: Option<&Value>) -> Result<RestReply, Failure> {
+        self.runtime.block_on(self.exchange(method, target, body))
+    }
+
+    /// Reads many targets side by side, and returns the JSON of each.
+    pub(super) fn get_each(&self, targets: &[String]) -> Vec<Result<Value, Failure>> {
+        let replies =
+            self.runtime.block_on(pipelined(targets.iter().map(|target| self.exchange(Method::GET, target, None))));
+        replies.into_iter().map(|reply| self.accepted(reply?)).collect()
+    }
+
+    async fn exchange(&self, method: Method, target: &str, body: Option<&Value>) -> Result<RestReply, Failure> {
         let RestServer { title, option, nodes, runtime } = self;
         let is_read = method == Method::GET;
         let failover = if is_read { Failover::Always(READ_TIMEOUT) } else { Failover::IfUnsent(WRITE_TIMEOUT) };
@@ -56,7 +68,7 @@ impl RestServer<'_> {
                 body => Ok(RestReply { status, body: body.unwrap_or_default() }),
             }
         };
-        runtime.block_on(nodes.call(&runtime.host(), &request, failover, read)).map_err(|error| {
+        nodes.call(&runtime.host(), &request, failover, read).await.map_err(|error| {
             Failure::new(printable(&match error {
                 NodesError::Unavailable(_) => format!("{title} is not available: {error}; check {option}"),
                 NodesError::Unanswered(_) => format!("it is unknown whether {title} has done it: {error}"),

@@ -117,8 +117,10 @@ fn list_subjects(server: &RestServer<'_>) -> Result<(), Failure> {
 fn list_versions(server: &RestServer<'_>, subject: &str) -> Result<(), Failure> {
     let versions = format!("{}/versions", path(subject)?);
     let mut rows = Vec::new();
-    for number in list(server, &versions)? {
-        let found = server.call(Method::GET, &format!("{versions}/{number}"), None)?;
+    let numbers = list(server, &versions)?;
+    let targets = Vec::from_iter(numbers.iter().map(|number| format!("{versions}/{number}")));
+    for (number, found) in numbers.into_iter().zip(server.get_each(&targets)) {
+        let found = found?;
         rows.push([&number, &found["id"], &language(&found)].map(cell));
         json::item(|| json!({ "subject": subject, "version": number, "id": found["id"], "type": language(&found) }));
     }

@@ -7,7 +7,7 @@ use crate::{output, when};
 use ottla_balance::tables::{self, ENABLE, GROUP_PREFIX, TableState};
 use ottla_balance::words::{bytes, seconds};
 use ottla_client::admin::{Configs, Topics};
-use ottla_client::{Admin, Groups, Wait};
+use ottla_client::{Admin, Groups, Wait, pipelined};
 use ottla_host::CollectTree;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -30,9 +30,9 @@ pub struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let admin = arguments.bootstrap.admin()?;
     let now_ms = when::now_ms();
-    let read = |(topic, is_enabled): (String, bool)| {
+    let read = async |(topic, is_enabled): (String, bool)| {
         let state =
-            Box::pin(tables::read(&admin, &topic, is_enabled, now_ms)).wait().unwrap_or_else(|error| TableState {
+            Box::pin(tables::read(&admin, &topic, is_enabled, now_ms)).await.unwrap_or_else(|error| TableState {
                 state: "unknown",
                 problem: Some(format!("the group {GROUP_PREFIX}{topic} cannot be read: {error}")),
                 ..TableState::default()
@@ -40,7 +40,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         (topic, state)
     };
     let states: BTreeMap<String, TableState> =
-        topics(&admin, arguments.topic.as_deref())?.into_iter().map(read).collect_tree();
+        pipelined(topics(&admin, arguments.topic.as_deref())?.into_iter().map(read)).wait().into_iter().collect_tree();
     if states.is_empty() {
         let topic = arguments.topic.as_deref();
         output::line(

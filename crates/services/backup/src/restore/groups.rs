@@ -5,7 +5,7 @@ use super::plan::{Restore, schemas_unusable};
 use crate::error::BackupError;
 use crate::format::role::Role;
 use crate::status::time_text;
-use ottla_client::{NewRecord, Topic};
+use ottla_client::{Admin, NewRecord, RequestError, Topic, pipelined};
 use ottla_metadata::internal::OFFSETS;
 use ottla_mirror::copy;
 use ottla_mirror::inventory::{Group, WithoutAcl};
@@ -122,19 +122,11 @@ impl Restore {
     pub(super) async fn write_groups(&self) -> Result<Vec<String>, BackupError> {
         let admin = self.client.admin();
         let mut notes = Vec::new();
-        for (name, group) in self.groups() {
-            let write = async {
-                if !self.here.groups.contains_key(&name) && !group.settings.overrides.is_empty() {
-                    copy::group_settings(
-                        &admin,
-                        &name,
-                        &Changes { set: group.settings.overrides.clone(), unset: Vec::new() },
-                    )
-                    .await?;
-                }
-                copy::offsets(&admin, &name, &group, "").await
-            };
-            match Box::pin(write).await.map_err(BackupError::from) {
+        let groups = self.groups();
+        let writes =
+            pipelined(groups.iter().map(|(name, group)| Box::pin(self.write_group(&admin, name, group)))).await;
+        for ((name, group), written) in groups.into_iter().zip(writes) {
+            match written.map_err(BackupError::from) {
                 Ok(()) => {}
                 Err(error) if error.is_retriable() => return Err(error),
                 Err(error) => {
@@ -147,6 +139,14 @@ impl Restore {
         Ok(notes)
     }
 
+    async fn write_group(&self, admin: &Admin, name: &str, group: &Group) -> Result<(), RequestError> {
+        if !self.here.groups.contains_key(name) && !group.settings.overrides.is_empty() {
+            copy::group_settings(admin, name, &Changes { set: group.settings.overrides.clone(), unset: Vec::new() })
+                .await?;
+        }
+        copy::offsets(admin, name, group, "").await
+    }
+
     /// The ACLs come before the topics open, so that no topic is readable without them.
     pub(super) async fn write_access(&self) -> Result<(), BackupError> {
         if !self.replaces_cluster() {
@@ -154,11 +154,9 @@ impl Restore {
         }
         let admin = self.client.admin();
         let saved = &self.point.inventory;
-        for (name, limit) in &saved.quotas {
-            if !self.here.quotas.contains_key(name) {
-                Box::pin(copy::quota(&admin, limit)).await?;
-            }
-        }
+        let missing = saved.quotas.iter().filter(|(name, _)| !self.here.quotas.contains_key(*name));
+        let writes = pipelined(Vec::from_iter(missing.map(|(_, limit)| Box::pin(copy::quota(&admin, limit))))).await;
+        writes.into_iter().collect::<Result<(), RequestError>>()?;
         if self.here.without_acl == WithoutAcl::NoAuthorizer {
             return Ok(());
         }

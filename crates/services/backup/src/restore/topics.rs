@@ -12,6 +12,11 @@ use ottla_mirror::overview::mirror_topics;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::LeaderEpoch;
 
+/// The most metadata records that one request causes. The controller takes 10,000.
+const RECORDS_MAX: usize = 2_000;
+/// The records of a topic beside those of its partitions: one for each of its settings.
+const TOPIC_RECORDS: usize = 40;
+
 impl Restore {
     /// Returns a sentence for each topic that does not get tiered storage.
     pub(super) async fn create_topics(&mut self) -> Result<Vec<String>, BackupError> {
@@ -19,17 +24,20 @@ impl Restore {
         admin.alter(Configs::all_brokers().set(&mirror::key(&self.mirror, BACKUP), self.archive.location())).await?;
         self.renew_states().await?;
         let mut notes = Vec::new();
-        for (name, topic) in self.topics.iter_mut().filter(|(_, topic)| topic.state.is_none()) {
-            let plain = creation(name, topic, &self.mirror);
-            let tiered = plain.clone().set_all(&topic.settings.tiering);
-            match admin.create(tiered).await {
-                Err(error) if error.code() == Some(ErrorCode::INVALID_CONFIG) => {
-                    create_plain(&admin, plain).await?;
-                    notes.push(format!("{name} has no tiered storage: {error}"));
+        for page in pages(self.topics.iter_mut().filter(|(_, topic)| topic.state.is_none())) {
+            let tiered =
+                page.iter().map(|(name, topic)| creation(name, topic, &self.mirror).set_all(&topic.settings.tiering));
+            let results = admin.create(Vec::from_iter(tiered)).await?;
+            for ((name, topic), result) in page.into_iter().zip(results) {
+                match result {
+                    Err(error) if error.code() == Some(ErrorCode::INVALID_CONFIG) => {
+                        create_plain(&admin, creation(name, topic, &self.mirror)).await?;
+                        notes.push(format!("{name} has no tiered storage: {error}"));
+                    }
+                    created => created.map(drop)?,
                 }
-                created => created.map(drop)?,
+                topic.state = Some(State::Draining);
             }
-            topic.state = Some(State::Draining);
         }
         Ok(notes)
     }
@@ -47,11 +55,16 @@ impl Restore {
     /// Fails with a retriable error until all topics take writes.
     pub(super) async fn open_topics(&mut self) -> Result<(), BackupError> {
         let admin = self.client.admin();
-        for (name, topic) in self.topics.iter_mut().filter(|(_, topic)| topic.state.is_some_and(State::is_copy)) {
-            let last =
-                topic.settings.last.iter().fold(Configs::topic(name), |configs, (key, value)| configs.set(key, value));
-            admin.alter(last.set(STATE, State::Stopping)).await?;
-            topic.state = Some(State::Stopping);
+        for page in pages(self.topics.iter_mut().filter(|(_, topic)| topic.state.is_some_and(State::is_copy))) {
+            let results = admin.alter(Vec::from_iter(page.iter().map(|(name, topic)| opening(name, topic)))).await?;
+            let mut failure = Ok(());
+            for ((_, topic), result) in page.into_iter().zip(results) {
+                match result {
+                    Ok(()) => topic.state = Some(State::Stopping),
+                    Err(error) => failure = failure.and(Err(error)),
+                }
+            }
+            failure?;
         }
         self.renew_states().await?;
         if let Some((name, _)) = self.topics.iter().find(|(_, topic)| topic.state != Some(State::Stopped)) {
@@ -69,10 +82,11 @@ impl Restore {
     /// Deletes the topics that this restore has created. No client has written to them.
     pub(super) async fn undo(&self) -> Result<(), BackupError> {
         let admin = self.client.admin();
-        for (found, settings) in Box::pin(mirror_topics(&admin)).await? {
-            if settings.mirror == self.mirror && settings.state.is_copy() {
-                admin.delete(Topic::named(found.name)).await?;
-            }
+        let mut own = Box::pin(mirror_topics(&admin)).await?;
+        own.retain(|(_, settings)| settings.mirror == self.mirror && settings.state.is_copy());
+        let own: Vec<Topic> = own.into_iter().map(|(found, _)| Topic::named(found.name)).collect();
+        for page in own.chunks(RECORDS_MAX) {
+            admin.delete(page.to_vec()).await?.into_iter().collect::<Result<(), RequestError>>()?;
         }
         self.remove_mirror().await
     }
@@ -80,6 +94,29 @@ impl Restore {
     async fn remove_mirror(&self) -> Result<(), BackupError> {
         Ok(self.client.admin().alter(Configs::all_brokers().unset(&mirror::key(&self.mirror, BACKUP))).await?)
     }
+}
+
+/// Divides topics into the parts that one request creates or changes.
+fn pages<'a>(topics: impl Iterator<Item = (&'a String, &'a mut NewTopic)>) -> Vec<Vec<(&'a String, &'a mut NewTopic)>> {
+    let mut pages: Vec<Vec<_>> = Vec::new();
+    let mut records = 0;
+    for (name, topic) in topics {
+        let own = topic.saved.spans.len() + TOPIC_RECORDS;
+        records += own;
+        match pages.last_mut() {
+            Some(page) if records <= RECORDS_MAX => page.push((name, topic)),
+            Some(_) | None => {
+                records = own;
+                pages.push(vec![(name, topic)]);
+            }
+        }
+    }
+    pages
+}
+
+fn opening(name: &str, topic: &NewTopic) -> Configs {
+    let last = topic.settings.last.iter().fold(Configs::topic(name), |configs, (key, value)| configs.set(key, value));
+    last.set(STATE, State::Stopping)
 }
 
 fn creation(name: &str, topic: &NewTopic, mirror: &str) -> Topic {

@@ -2,7 +2,7 @@
 
 use super::RemoteSegment;
 use ottla_client::admin::{At, LogOffsets};
-use ottla_client::consume::ReadRange;
+use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::{Client, RequestError, TopicPartition};
 use ottla_host::WallClock;
 use ottla_messages::records::storage::{
@@ -14,6 +14,8 @@ use std::collections::BTreeMap;
 /// The topic in which brokers record their remote segments.
 pub const METADATA_TOPIC: &str = "__remote_log_metadata";
 const FETCH_BYTES: i32 = 1 << 20;
+/// The first fetch of each partition, which all partitions of a leader share.
+const FIRST_FETCH_BYTES: i32 = 64 << 10;
 /// Kafka's numbers of COPY_SEGMENT_STARTED and COPY_SEGMENT_FINISHED. Higher ones belong to a deletion.
 const STARTED: i8 = 0;
 const FINISHED: i8 = 1;
@@ -50,24 +52,38 @@ impl Ledger {
         let places = || (0..).take(partitions).map(|number| TopicPartition::new(METADATA_TOPIC, number));
         let starts = Box::pin(admin.describe(LogOffsets::of(places(), At::Earliest))).await?;
         let ends = Box::pin(admin.describe(LogOffsets::of(places(), At::Latest))).await?;
+        let mut unread = Vec::new();
         for ((place, start), end) in starts.into_iter().zip(ends.into_values()) {
             let start = start?.map_or(0, |found| found.offset);
-            let end = end?.map_or(0, |found| found.offset);
-            let mut next = self.next.get(&place.partition).map_or(start, |next| start.max(*next));
-            while next < end {
-                let range = ReadRange { offsets: next..end, bytes_max: FETCH_BYTES, is_committed: false };
-                next = Box::pin(self.read(client, &place, &range)).await?;
-                self.next.insert(place.partition, next);
+            let next = self.next.get(&place.partition).map_or(start, |next| start.max(*next));
+            let offsets = next..end?.map_or(0, |found| found.offset);
+            unread.push((place, ReadRange { offsets, bytes_max: FIRST_FETCH_BYTES, is_committed: false }));
+        }
+        unread.retain(|(_, range)| !range.offsets.is_empty());
+        let first = Box::pin(client.read_ranges(&unread)).await;
+        for ((place, mut range), mut first) in unread.into_iter().zip(first) {
+            range.bytes_max = FETCH_BYTES;
+            while !range.offsets.is_empty() {
+                let fetched = match first.take() {
+                    Some(fetched) => fetched,
+                    None => Box::pin(client.read_range(&place, &range)).await?,
+                };
+                range.offsets.start = self.read(&place, &range, fetched)?;
+                self.next.insert(place.partition, range.offsets.start);
             }
         }
         Ok(())
     }
 
     /// Applies the records of one fetch, and returns the offset after them.
-    async fn read(&mut self, client: &Client, place: &TopicPartition, range: &ReadRange) -> Result<i64, LedgerError> {
+    fn read(
+        &mut self,
+        place: &TopicPartition,
+        range: &ReadRange,
+        mut fetched: RangeRecords,
+    ) -> Result<i64, LedgerError> {
         let from = range.offsets.start;
         let unreadable = |offset, why: String| LedgerError::Unreadable(place.clone(), offset, why);
-        let mut fetched = client.read_range(place, range).await?;
         let mut next = from;
         for batch in fetched.by_ref() {
             let batch = batch.map_err(|error| unreadable(next, error.to_string()))?;

@@ -1,6 +1,7 @@
 //! Connect's REST interface, as Ottla's and Java's workers serve it.
 
 use super::service::{Call, Kind, Presence, Service, ServiceError, items, text};
+use ottla_client::pipelined;
 use ottla_health::facts::FlowFacts;
 use ottla_health::jobs::ConnectorFigures;
 use ottla_host::secrets::{Config, Secrets, is_secret_name};
@@ -143,11 +144,10 @@ impl Workers<'_> {
     /// Returns None unless the workers have the figures of all tasks. Apache's workers have none.
     pub(crate) async fn figures(self, connector: &Connector) -> Option<ConnectorFigures> {
         let reading = async {
-            let mut tasks = Vec::new();
-            for job in &connector.jobs {
-                let Some(task) = job.task else { continue };
-                tasks.push(self.get("/connectors/*/tasks/*/flow", &[&connector.name, &task.to_string()]).await.ok()?);
-            }
+            let flows = pipelined(connector.jobs.iter().filter_map(|job| job.task).map(|task| async move {
+                self.get("/connectors/*/tasks/*/flow", &[&connector.name, &task.to_string()]).await.ok()
+            }));
+            let tasks: Vec<Value> = flows.await.into_iter().collect::<Option<_>>()?;
             ConnectorFigures::of_tasks(&tasks)
         };
         self.host.within(FIGURES_TIMEOUT, Box::pin(reading)).await?

@@ -4,7 +4,7 @@ use super::RESPONSE_MAX;
 use super::topics::find;
 use crate::facts::{BrokerFacts, Facts, Gap, GroupFacts, GroupKind, Position, TopicFacts, UNKNOWN};
 use ottla_client::admin::{Group, GroupDescription, GroupListing, ShareGroup, ShareOffsets, StreamsGroup};
-use ottla_client::{Admin, Client, Groups, Offsets, Route, TopicPartition};
+use ottla_client::{Admin, Client, Groups, Offsets, Route, TopicPartition, pipelined};
 use ottla_host::Host;
 use ottla_messages::list_groups::ListGroupsRequest;
 use ottla_wire::ids::BrokerId;
@@ -111,7 +111,7 @@ async fn offsets(host: &Host, admin: &Admin, groups: &mut [GroupFacts], topics: 
             group.positions.shrink_to_fit();
         }
     }
-    for group in shares {
+    let starts = pipelined(shares.into_iter().map(|group| async move {
         if let Some(Ok(fault)) =
             host.within(RESPONSE_MAX, Box::pin(super::letters::fault_of_group(admin, &group.name))).await
         {
@@ -125,22 +125,21 @@ async fn offsets(host: &Host, admin: &Admin, groups: &mut [GroupFacts], topics: 
                 offsets.iter().filter_map(|(place, it)| Some(Position { lag: it.lag, ..position(place, it.start?)? }));
             group.positions = starts.collect();
         }
-    }
+    }));
+    starts.await;
 }
 
 async fn members(admin: &Admin, groups: &mut [GroupFacts]) {
-    let mut consumers = Vec::new();
-    for group in groups.iter_mut().filter(|group| group.members.is_none()) {
-        match group.kind {
-            GroupKind::Classic | GroupKind::Consumer => consumers.push(group),
-            GroupKind::Share => {
-                group.members = admin.describe(ShareGroup::named(&*group.name)).await.ok().map(|it| it.members.len());
-            }
-            GroupKind::Streams => {
-                group.members = admin.describe(StreamsGroup::named(&*group.name)).await.ok().map(|it| it.members.len());
-            }
-        }
-    }
+    let uncounted = groups.iter_mut().filter(|group| group.members.is_none());
+    let (consumers, others): (Vec<_>, Vec<_>) =
+        uncounted.partition(|group| matches!(group.kind, GroupKind::Classic | GroupKind::Consumer));
+    let counts = pipelined(others.into_iter().map(|group| async move {
+        group.members = match group.kind == GroupKind::Share {
+            true => admin.describe(ShareGroup::named(&*group.name)).await.ok().map(|it| it.members.len()),
+            false => admin.describe(StreamsGroup::named(&*group.name)).await.ok().map(|it| it.members.len()),
+        };
+    }));
+    counts.await;
     let asked: Vec<Group> = consumers.iter().map(|group| Group::named(&*group.name)).collect();
     for (group, described) in consumers.into_iter().zip(admin.describe(asked).await.unwrap_or_default()) {
         if let Ok(described) = described {

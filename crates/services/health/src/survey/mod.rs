@@ -27,7 +27,7 @@ use crate::facts::{Facts, StateTopics, TopicFacts};
 use ages::{Ages, Found, MARKERS_MAX, back_off_ms};
 use ottla_client::admin::ClusterId;
 use ottla_client::consume::ReadRange;
-use ottla_client::{Client, RequestError, TopicPartition};
+use ottla_client::{Client, RequestError, TopicPartition, pipelined};
 use ottla_host::{BoxFuture, Host};
 use std::ops::Range;
 use std::sync::Arc;
@@ -45,6 +45,8 @@ const PAUSE_PER_ITEM: Duration = Duration::from_micros(400);
 /// The time for which a round fetches records for their timestamps, and the most fetches in each of its seconds.
 const FETCHING: Duration = Duration::from_secs(1);
 const FETCHES_PER_SECOND: usize = 200;
+/// The fetches that are in flight at one time. Each brings a whole batch.
+const FETCHES_AT_ONCE: usize = 40;
 
 /// What a survey remembers between rounds.
 #[derive(Default)]
@@ -142,21 +144,34 @@ impl Rounds {
         let most = FETCHES_PER_SECOND * time.as_secs() as usize;
         let mut topics = facts.topics.iter();
         let mut unread = self.ages.wanted(facts, most).into_iter();
-        for _ in 0..most {
-            let next = unread.next().or_else(|| topics.find_map(|topic| self.probes.take(topic, facts.at)));
-            let Some((place, offset)) = next else { return };
-            let end =
-                facts.partition(&place.topic, place.partition).and_then(|it| it.log).map_or(offset, |log| log.end);
-            let found = if tiers::may_be_remote(facts, &place, offset) {
-                self.tiers.time_at(facts, &place, offset).map(|time_ms| Found::Record { time_ms, back_off_ms: 0 })
-            } else {
-                host.within(RESPONSE_MAX, Box::pin(find(client, &place, offset..end))).await.flatten()
-            };
-            self.ages.learn(&place, offset, found.ok_or(facts.at));
+        for _ in 0..most / FETCHES_AT_ONCE {
+            let next = || unread.next().or_else(|| topics.find_map(|topic| self.probes.take(topic, facts.at)));
+            let wanted = Vec::from_iter(std::iter::from_fn(next).take(FETCHES_AT_ONCE));
+            let found =
+                pipelined(wanted.iter().map(|(place, offset)| self.find_time(host, client, facts, place, *offset)))
+                    .await;
+            for ((place, offset), found) in wanted.into_iter().zip(found) {
+                self.ages.learn(&place, offset, found.ok_or(facts.at));
+            }
             if host.clock.monotonic() >= deadline {
                 return;
             }
         }
+    }
+
+    async fn find_time(
+        &self,
+        host: &Host,
+        client: &Client,
+        facts: &Facts,
+        place: &TopicPartition,
+        offset: i64,
+    ) -> Option<Found> {
+        if tiers::may_be_remote(facts, place, offset) {
+            return self.tiers.time_at(facts, place, offset).map(|time_ms| Found::Record { time_ms, back_off_ms: 0 });
+        }
+        let end = facts.partition(&place.topic, place.partition).and_then(|it| it.log).map_or(offset, |log| log.end);
+        host.within(RESPONSE_MAX, Box::pin(find(client, place, offset..end))).await.flatten()
     }
 }
 

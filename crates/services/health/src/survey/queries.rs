@@ -4,7 +4,7 @@ use super::ages::Found;
 use super::{RESPONSE_MAX, find};
 use crate::facts::{CATALOG_TOPIC, Facts, Gap, QueryFacts, TopicFacts};
 use ottla_client::consume::ReadRange;
-use ottla_client::{Client, TopicPartition};
+use ottla_client::{Client, TopicPartition, pipelined};
 use ottla_host::{Host, WallClock};
 use ottla_wire::Uuid;
 use serde_json::Value;
@@ -81,19 +81,20 @@ fn query(entry: &[u8], defined_at: WallClock) -> Option<QueryFacts> {
 
 /// Reads the time of the last record in the longest partition of each result that has a retention. A marker follows that record.
 async fn read_results(client: &Client, facts: &Facts, queries: &mut [QueryFacts]) {
-    for query in queries {
+    let results = pipelined(queries.iter_mut().map(|query| async move {
         let topic =
             facts.topic(&query.result_topic).filter(|it| it.settings.is_some_and(|it| it.retention_ms.is_some()));
         let logs =
             (0..).zip(topic.iter().flat_map(|it| &it.partitions)).filter_map(|(number, it)| Some((number, it.log?)));
         let Some((number, log)) = logs.filter(|(_, log)| log.start < log.end).max_by_key(|(_, log)| log.end) else {
-            continue;
+            return;
         };
         let place = TopicPartition::new(&query.result_topic, number);
         if let Some(Found::Record { time_ms, .. }) = find(client, &place, log.start.max(log.end - 2)..log.end).await {
             query.last_result_at = Some(WallClock(time_ms));
         }
-    }
+    }));
+    results.await;
 }
 
 #[cfg(test)]

@@ -3,14 +3,11 @@
 use super::RESPONSE_MAX;
 use super::letters::{permitted, value};
 use crate::facts::{CURRENT_MS, DELAY_MAX, DELAY_MIN_MS, Facts, GroupFacts, Position};
-use futures_util::future::join_all;
 use ottla_client::admin::{Authorized, Configs, LogOffsets};
-use ottla_client::{Admin, At, TopicPartition};
+use ottla_client::{Admin, At, TopicPartition, pipelined};
 use ottla_host::{Host, WallClock};
 use std::sync::Arc;
 
-/// Groups whose requests are in flight at one time.
-const GROUPS_MAX: usize = 100;
 /// A partition without a record for this long is not written.
 const DORMANT_MS: i64 = 86_400_000;
 /// A group that is away for less, as during a deployment, goes on with its period of steady reading.
@@ -44,9 +41,7 @@ async fn read_limits(admin: &Admin, facts: &mut Facts) {
             behind.push(Box::pin(read_limit(admin, Arc::make_mut(group))));
         }
     }
-    while !behind.is_empty() {
-        join_all(behind.split_off(behind.len().saturating_sub(GROUPS_MAX))).await;
-    }
+    pipelined(behind).await;
 }
 
 async fn read_limit(admin: &Admin, group: &mut GroupFacts) {

@@ -2,13 +2,9 @@
 
 use super::RESPONSE_MAX;
 use crate::facts::Facts;
-use futures_util::future::join_all;
 use ottla_balance::tables::{self, GROUP_PREFIX, TableState};
-use ottla_client::Admin;
+use ottla_client::{Admin, pipelined};
 use ottla_host::Host;
-
-/// Tables whose requests are in flight at one time.
-const TABLES_MAX: usize = 100;
 
 /// Fills in the tables. One that `ottla lake` writes beside Apache Kafka has only its group, and no setting.
 pub(super) async fn fill(host: &Host, admin: &Admin, facts: &mut Facts) {
@@ -22,10 +18,7 @@ pub(super) async fn fill(host: &Host, admin: &Admin, facts: &mut Facts) {
             ));
         }
     }
-    while !reads.is_empty() {
-        let some = reads.split_off(reads.len().saturating_sub(TABLES_MAX));
-        facts.tables.extend(join_all(some).await);
-    }
+    facts.tables.extend(pipelined(reads).await);
 }
 
 async fn read(host: &Host, admin: &Admin, topic: &str, is_enabled: bool) -> TableState {

@@ -7,7 +7,7 @@ use super::RESPONSE_MAX;
 use super::topics::partition;
 use crate::facts::{Facts, LogFacts, TopicFacts};
 use ottla_client::admin::{HangingTransactions, ProducerState, Producers, Transaction, Transactions};
-use ottla_client::{Admin, RequestError, TopicPartition};
+use ottla_client::{Admin, RequestError, TopicPartition, pipelined};
 use ottla_host::{CollectTree, Host, WallClock};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -68,8 +68,8 @@ async fn starts(admin: &Admin) -> Result<BTreeMap<TopicPartition, i64>, RequestE
         Err(_) => admin.list(open).await?,
     };
     let mut starts = BTreeMap::new();
-    for listing in listed {
-        let Ok(found) = admin.describe(Transaction::of(listing.id)).await else { continue };
+    let described = pipelined(listed.into_iter().map(|listing| admin.describe(Transaction::of(listing.id)))).await;
+    for found in described.into_iter().flatten() {
         let Some(started_ms) = found.started_ms else { continue };
         for place in found.partitions {
             starts.entry(place).and_modify(|oldest| *oldest = started_ms.min(*oldest)).or_insert(started_ms);

@@ -1,8 +1,10 @@
 //! Reads ranges of several partitions as one stream, in the order of time as far as a fixed memory allows.
 //!
-//! A partition has one batch open, and fetches only when that is used up. So its records come once and in order.
+//! A partition has one batch open, and at most one fetch ahead of it. So its records come once and in order.
 
+use super::prefetch::Prefetch;
 use crate::Cursor;
+use crate::ahead::AHEAD_BYTES_MAX;
 use crate::run::fetch_range;
 use ottla_client::admin::LogOffsets;
 use ottla_client::consume::{RangeRecords, ReadRange, Records};
@@ -64,6 +66,7 @@ pub struct Merge<'c> {
     ready: BinaryHeap<Reverse<Turn>>,
     /// The other partitions that have offsets left.
     waiting: VecDeque<usize>,
+    prefetch: Option<Prefetch>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -77,6 +80,10 @@ struct Partition {
     /// The offsets that were not fetched yet.
     left: Range<i64>,
     fetched: Option<RangeRecords>,
+    /// The records from the start of `left` on, which were fetched before they were needed.
+    ahead: Option<RangeRecords>,
+    /// The least bytes of a fetch. A leader sends a larger batch only for the first partition of a request.
+    fetch_bytes_min: usize,
     open: Option<OpenBatch>,
     /// The memory that the records of `open` lie in, after decompression.
     open_bytes: usize,
@@ -105,6 +112,8 @@ impl<'c> Merge<'c> {
                     place: TopicPartition::new(*topic, *number),
                     left: range.clone(),
                     fetched: None,
+                    ahead: None,
+                    fetch_bytes_min: FETCH_BYTES_MIN,
                     open: None,
                     open_bytes: 0,
                 }
@@ -112,7 +121,14 @@ impl<'c> Merge<'c> {
         }
         let fetcher = Fetcher { client, is_committed };
         let waiting = (0..partitions.len()).collect();
-        Merge { fetcher, time_of: &|record| record.timestamp, waiting, partitions, ready: BinaryHeap::new() }
+        Merge {
+            fetcher,
+            time_of: &|record| record.timestamp,
+            waiting,
+            partitions,
+            ready: BinaryHeap::new(),
+            prefetch: None,
+        }
     }
 
     /// Orders the records by other times than their timestamps.
@@ -136,22 +152,110 @@ impl<'c> Merge<'c> {
 
     /// Opens the next batch of the waiting partitions, as long as there is room.
     fn fill<B>(&mut self, reader: Reader<'_, B>) -> Result<ControlFlow<B>, RequestError> {
-        let bytes_max = (ROUND_BYTES / self.partitions.len().max(1)).max(FETCH_BYTES_MIN);
-        while (self.ready.is_empty() || self.partitions.iter().map(Partition::bytes).sum::<usize>() < HELD_BYTES_MAX)
+        while (self.ready.is_empty() || self.held_bytes() < HELD_BYTES_MAX)
             && let Some(at) = self.waiting.pop_front()
         {
             let offsets_left = self.partitions.iter().map(|it| (it.left.end - it.left.start).max(0)).sum();
-            let partition = &mut self.partitions[at];
             let mut next = Some(Step::Fetching { offsets_left });
             while let Some(step) = next {
                 if let ControlFlow::Break(end) = reader(step) {
                     return Ok(ControlFlow::Break(end));
                 }
-                next = partition.open_next(self.fetcher, bytes_max)?;
+                next = self.open_next(at)?;
             }
-            self.ready.extend(partition.next().map(|record| Reverse(Turn { timestamp: (self.time_of)(record), at })));
+            self.ready.extend(
+                self.partitions[at].next().map(|record| Reverse(Turn { timestamp: (self.time_of)(record), at })),
+            );
         }
         Ok(ControlFlow::Continue(()))
+    }
+
+    fn held_bytes(&self) -> usize {
+        self.partitions.iter().map(Partition::bytes).sum()
+    }
+
+    /// Opens the next batch of a partition, if there is one. Returns early with a step about offsets that it has passed over.
+    fn open_next(&mut self, at: usize) -> Result<Option<Step<'static>>, RequestError> {
+        loop {
+            let partition = &mut self.partitions[at];
+            let gap = partition.open_fetched();
+            if gap.is_some() || partition.next().is_some() || partition.left.is_empty() {
+                return Ok(gap);
+            }
+            if let Some(step) = self.fetch(at)? {
+                return Ok(Some(step));
+            }
+        }
+    }
+
+    /// Gets the next records of a partition, and begins the next fetch for all that have room.
+    fn fetch(&mut self, at: usize) -> Result<Option<Step<'static>>, RequestError> {
+        let is_needed = self.partitions[at].ahead.is_none();
+        self.collect(|prefetch| prefetch.has_arrived() || (is_needed && prefetch.indexes.contains(&at)));
+        if self.partitions[at].ahead.is_none() {
+            self.collect(|_| true);
+            self.request(at, self.urgent_bytes());
+            self.collect(|_| true);
+        }
+        let bytes_max = self.urgent_bytes();
+        let partition = &mut self.partitions[at];
+        let step = match partition.ahead.take() {
+            Some(fetched) => {
+                partition.receive(fetched);
+                None
+            }
+            None => partition.fetch(self.fetcher, bytes_max)?,
+        };
+        if self.prefetch.is_none() && self.ahead_bytes() <= AHEAD_BYTES_MAX / 2 {
+            self.request((at + 1) % self.partitions.len(), 0);
+        }
+        Ok(step)
+    }
+
+    fn ahead_bytes(&self) -> usize {
+        self.partitions.iter().filter_map(|partition| Some(partition.ahead.as_ref()?.bytes)).sum()
+    }
+
+    /// Returns the part of a round for each partition that has offsets left.
+    fn share_bytes(&self) -> usize {
+        ROUND_BYTES / self.partitions.iter().filter(|partition| !partition.left.is_empty()).count().max(1)
+    }
+
+    /// Returns the size of a fetch that the reader waits for. It shrinks before the held bytes would disturb the order.
+    fn urgent_bytes(&self) -> usize {
+        (HELD_BYTES_MAX / 2).saturating_sub(self.held_bytes()) / 4
+    }
+
+    /// Begins a fetch for the partitions from `first` on, as far as they fit. The first gets `first_bytes` or more.
+    fn request(&mut self, first: usize, first_bytes: usize) {
+        let share = self.share_bytes();
+        let mut room = AHEAD_BYTES_MAX.saturating_sub(self.ahead_bytes());
+        let mut wanted = Vec::new();
+        for at in (first..self.partitions.len()).chain(0..first) {
+            let partition = &self.partitions[at];
+            if partition.left.is_empty() || partition.ahead.is_some() {
+                continue;
+            }
+            let bytes = share.max(partition.fetch_bytes_min).max(if at == first { first_bytes } else { 0 });
+            if bytes > room && !wanted.is_empty() {
+                break;
+            }
+            room = room.saturating_sub(bytes);
+            wanted.push((at, (partition.place.clone(), partition.range(self.fetcher, bytes))));
+        }
+        self.prefetch = (!wanted.is_empty()).then(|| Prefetch::start(self.fetcher.client, wanted));
+    }
+
+    /// Waits for the fetch that is under way if it `is_due`, and gives each partition its records.
+    fn collect(&mut self, is_due: impl FnOnce(&mut Prefetch) -> bool) {
+        let share = self.share_bytes();
+        for (at, records) in self.prefetch.take_if(is_due).into_iter().flat_map(Prefetch::finish) {
+            let partition = &mut self.partitions[at];
+            if records.is_none() {
+                partition.fetch_bytes_min = ROUND_BYTES.min(partition.fetch_bytes_min.max(share) * 2);
+            }
+            partition.ahead = records;
+        }
     }
 
     /// Hands out records until a batch is used up.
@@ -198,28 +302,23 @@ impl Partition {
         self.open_bytes = 0;
     }
 
-    /// Opens the next batch, if there is one. Returns early with a step about offsets that it has passed over.
-    fn open_next(&mut self, fetcher: Fetcher<'_>, bytes_max: usize) -> Result<Option<Step<'static>>, RequestError> {
+    /// Opens the next batch of the last fetch, if there is one. Returns a step if that batch is damaged.
+    fn open_fetched(&mut self) -> Option<Step<'static>> {
         while self.next().is_none() {
             self.close();
             match self.fetched.as_mut().and_then(Iterator::next) {
                 Some(Ok(batch)) => self.open(batch),
                 Some(Err(error)) => {
                     self.left.start = self.left.end;
-                    return Ok(Some(Step::Gap(format!("The rest of {} is left out: {error}", self.place))));
+                    return Some(Step::Gap(format!("The rest of {} is left out: {error}", self.place)));
                 }
                 None => {
                     self.fetched = None;
-                    if self.left.is_empty() {
-                        break;
-                    }
-                    if let Some(step) = self.fetch(fetcher, bytes_max)? {
-                        return Ok(Some(step));
-                    }
+                    break;
                 }
             }
         }
-        Ok(None)
+        None
     }
 
     fn open(&mut self, batch: Batch) {
@@ -230,17 +329,26 @@ impl Partition {
         self.open_bytes = open.borrow_dependent().rest.memory().map_or(0, |memory| memory.len());
     }
 
-    fn fetch(&mut self, fetcher: Fetcher<'_>, bytes_max: usize) -> Result<Option<Step<'static>>, RequestError> {
-        let Fetcher { client, is_committed } = fetcher;
+    fn range(&self, fetcher: Fetcher<'_>, bytes_max: usize) -> ReadRange {
         let bytes_max = i32::try_from(bytes_max).unwrap_or(i32::MAX);
-        let range = ReadRange { offsets: self.left.clone(), bytes_max, is_committed };
+        ReadRange { offsets: self.left.clone(), bytes_max, is_committed: fetcher.is_committed }
+    }
+
+    fn receive(&mut self, fetched: RangeRecords) {
+        self.left.start = fetched.reached;
+        self.fetched = Some(fetched);
+    }
+
+    /// Fetches this partition by itself, and finds out why it has no records.
+    fn fetch(&mut self, fetcher: Fetcher<'_>, bytes_max: usize) -> Result<Option<Step<'static>>, RequestError> {
+        let client = fetcher.client;
+        let range = self.range(fetcher, bytes_max.max(FETCH_BYTES_MIN));
         let host = client.host();
         let deadline = host.clock.monotonic() + EMPTY_FETCHES_FOR;
         while host.clock.monotonic() < deadline {
             match fetch_range(client, &self.place, &range).wait() {
                 Ok(fetched) if fetched.reached > self.left.start || fetched.clone().next().is_some() => {
-                    self.left.start = fetched.reached;
-                    self.fetched = Some(fetched);
+                    self.receive(fetched);
                     return Ok(None);
                 }
                 Ok(_) if self.is_shortened(client)? => return Ok(Some(self.give_up())),

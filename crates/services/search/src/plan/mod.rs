@@ -126,13 +126,23 @@ impl Plan {
 
     /// Returns the partition whose next record comes first in the order of the search.
     fn foremost(&self, is_candidate: fn(&Partition) -> bool) -> Option<usize> {
-        let rank = |partition: &Partition| {
-            let time = partition.pending.front().map(|hit| hit.timestamp).or(partition.edge);
-            let time = time.map_or(i64::MAX, |time| if self.is_backwards { time } else { time.saturating_neg() });
-            (time, !partition.pending.is_empty(), -partition.number)
-        };
         let candidates = self.partitions.iter().enumerate().filter(|(_, partition)| is_candidate(partition));
-        candidates.max_by_key(|(_, partition)| rank(partition)).map(|(at, _)| at)
+        candidates.max_by_key(|(_, partition)| self.rank(partition)).map(|(at, _)| at)
+    }
+
+    /// The partition with the highest rank is read first.
+    fn rank(&self, partition: &Partition) -> (i64, bool, i32) {
+        let time = partition.pending.front().map(|hit| hit.timestamp).or(partition.edge);
+        let time = time.map_or(i64::MAX, |time| if self.is_backwards { time } else { time.saturating_neg() });
+        (time, !partition.pending.is_empty(), -partition.number)
+    }
+
+    /// Returns the next window of each partition that has no hits waiting, in the order in which they would be read.
+    pub(super) fn upcoming_windows(&self) -> Vec<Window> {
+        let mut open: Vec<&Partition> =
+            self.partitions.iter().filter(|it| !it.left.is_empty() && it.pending.is_empty()).collect();
+        open.sort_by_key(|partition| std::cmp::Reverse(self.rank(partition)));
+        open.into_iter().map(|partition| self.window(partition)).collect()
     }
 
     fn window(&self, partition: &Partition) -> Window {

@@ -6,7 +6,7 @@ use super::entity::{Entity, Kind};
 use crate::failure::Failure;
 use crate::output::{self, json};
 use ottla_client::admin::{Brokers, ConfigKind, ConfigResources, Configs, Setting, SettingSource, Topics};
-use ottla_client::{Admin, Groups, RequestError, Wait};
+use ottla_client::{Admin, Groups, RequestError, Wait, pipelined};
 use ottla_health::survey::{LETTERS_TOPIC, letters_fault};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -70,8 +70,9 @@ pub(super) fn describe(admin: &Admin, resource: &Resource<'_>, all: bool) -> Res
             output::problem(format_args!("The {kind} '{name}' doesn't exist and doesn't have dynamic config."));
         }
     }
-    for name in names {
-        let settings = admin.describe(Configs::of(resource.kind, &name)).wait()?;
+    let described = pipelined(names.iter().map(|name| admin.describe(Configs::of(resource.kind, name)))).wait();
+    for (name, settings) in names.into_iter().zip(described) {
+        let settings = settings?;
         if name.is_empty() {
             output::line(format_args!("Default configs for {} in the cluster are:", resource.plural));
         } else {

@@ -6,15 +6,18 @@ use crate::groups::deletion::Report;
 use crate::groups::ended::Ended;
 use crate::output;
 use ottla_client::admin::{Group, Members};
-use ottla_client::{Admin, RequestError, Wait};
+use ottla_client::{Admin, RequestError, Wait, pipelined};
 use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 /// Deletes groups and says what became of each.
 pub(super) fn groups(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
     let mut report = Report::default();
-    for group in chosen(admin, arguments)?.into_iter().collect_tree::<BTreeSet<_>>() {
-        report.add(&group, admin.delete(Group::named(&group)).wait().map_err(Trouble::from));
+    let groups: BTreeSet<String> = chosen(admin, arguments)?.into_iter().collect_tree();
+    for (group, result) in
+        groups.iter().zip(pipelined(groups.iter().map(|group| admin.delete(Group::named(group)))).wait())
+    {
+        report.add(group, result.map_err(Trouble::from));
     }
     report.print("consumer", "");
     Ok(())

@@ -6,7 +6,7 @@ use crate::groups::ended::Ended;
 use crate::groups::table::{self, Column, WIDE, cell};
 use crate::output::json;
 use ottla_client::admin::{GroupDescription, LogOffsets};
-use ottla_client::{Admin, At, Committed, Offsets, RequestError, Topic, TopicPartition, Wait};
+use ottla_client::{Admin, At, Committed, Offsets, RequestError, Topic, TopicPartition, Wait, pipelined};
 use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
 use serde_json::{Value, json};
@@ -71,17 +71,22 @@ fn ends(
     places: impl Iterator<Item = TopicPartition>,
 ) -> Result<BTreeMap<TopicPartition, i64>, RequestError> {
     let mut ends = BTreeMap::new();
+    let mut shortened = BTreeSet::new();
     for (place, end) in admin.describe(LogOffsets::of(places, At::Latest)).wait()? {
         match end {
             Ok(end) => ends.extend(end.map(|end| (place, end.offset))),
             Err(error) if error.code() == Some(ErrorCode::LEADER_NOT_AVAILABLE) => {}
             // A topic that was created anew may have fewer partitions.
             Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
-                drop(admin.describe(Topic::named(place.topic)).wait()?);
+                shortened.insert(place.topic);
             }
             Err(error) => return Err(error),
         }
     }
+    pipelined(shortened.into_iter().map(|name| admin.describe(Topic::named(name))))
+        .wait()
+        .into_iter()
+        .try_for_each(|found| found.map(drop))?;
     Ok(ends)
 }
 

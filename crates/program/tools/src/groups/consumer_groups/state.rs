@@ -5,12 +5,14 @@ use crate::groups::ended::Ended;
 use crate::groups::listing::report_state;
 use crate::groups::table::{self, Column, WIDE, cell};
 use ottla_client::admin::{Broker, Coordinator, GroupDescription};
-use ottla_client::{Admin, Wait};
+use ottla_client::{Admin, Wait, pipelined};
 
 /// Prints a table for each group.
 pub(super) fn print(admin: &Admin, described: &[GroupDescription], verbose: bool) -> Result<(), Ended> {
-    for group in described {
-        let coordinator = admin.describe(Coordinator::of_group(&group.name)).wait()?;
+    let coordinators =
+        pipelined(described.iter().map(|group| admin.describe(Coordinator::of_group(&group.name)))).wait();
+    for (group, coordinator) in described.iter().zip(coordinators) {
+        let coordinator = coordinator?;
         if shows(group, 1)? {
             report_state(group, &coordinator);
             print_table(group, &coordinator, verbose);

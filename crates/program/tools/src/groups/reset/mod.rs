@@ -9,7 +9,7 @@ pub(super) use target::{NO_SHIFT, Shift, Target};
 use super::ended::{Ended, print_error};
 use super::table::{self, Column, WIDE, width};
 use crate::output;
-use ottla_client::{Admin, At, Offsets, Partitions, RequestError, Topic, TopicPartition, Wait};
+use ottla_client::{Admin, At, Offsets, Partitions, RequestError, Topic, TopicPartition};
 use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 
@@ -26,27 +26,27 @@ pub(super) fn is_inactive(group: &str, state: &str) -> bool {
 }
 
 /// Returns the offsets that a group has committed.
-pub(super) fn committed(admin: &Admin, group: &str) -> Result<Plan, Ended> {
-    let offsets = admin.describe(Offsets::of(group)).wait()?;
+pub(super) async fn committed(admin: &Admin, group: &str) -> Result<Plan, Ended> {
+    let offsets = admin.describe(Offsets::of(group)).await?;
     Ok(offsets.into_iter().map(|(place, committed)| (place, committed.offset)).collect_tree())
 }
 
 /// Commits new offsets of a group.
-pub(super) fn commit(admin: &Admin, group: &str, plan: &Plan) -> Result<(), Ended> {
+pub(super) async fn commit(admin: &Admin, group: &str, plan: &Plan) -> Result<(), Ended> {
     let moved = plan
         .iter()
         .fold(Offsets::of(group), |offsets, (place, offset)| offsets.partition(place.clone(), At::Offset(*offset)));
-    admin.alter(moved).wait().map_err(Ended::plain)?;
+    admin.alter(moved).await.map_err(Ended::plain)?;
     Ok(())
 }
 
 /// Returns the partitions that values of --topic name: `orders`, or `orders:0,1`.
-pub(super) fn of_topics(admin: &Admin, topics: &[String]) -> Result<Partitions, Ended> {
+pub(super) async fn of_topics(admin: &Admin, topics: &[String]) -> Result<Partitions, Ended> {
     let mut places = Partitions::new();
     for topic in topics {
         match topic.contains(':') {
             true => places.extend(named(topic)?),
-            false => places.extend(whole(admin, topic).map_err(Ended::plain)?),
+            false => places.extend(whole(admin, topic).await.map_err(Ended::plain)?),
         }
     }
     Ok(places)
@@ -66,8 +66,8 @@ pub(super) fn named(text: &str) -> Result<Vec<TopicPartition>, Ended> {
 }
 
 /// All partitions of a topic.
-pub(super) fn whole(admin: &Admin, name: &str) -> Result<Vec<TopicPartition>, RequestError> {
-    let topic = admin.describe(Topic::named(name)).wait()?;
+pub(super) async fn whole(admin: &Admin, name: &str) -> Result<Vec<TopicPartition>, RequestError> {
+    let topic = admin.describe(Topic::named(name)).await?;
     Ok(topic.partitions.iter().map(|partition| TopicPartition::new(name, partition.partition)).collect())
 }
 

@@ -8,7 +8,7 @@ use crate::groups::listing::listed;
 use crate::groups::reset::{self, Plan, plan};
 use crate::groups::table::{self, Column, WIDE};
 use ottla_client::admin::{Group, ShareGroup, ShareOffsets};
-use ottla_client::{Admin, At, Partitions, Wait};
+use ottla_client::{Admin, At, Partitions, Wait, pipelined};
 use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
 use std::collections::BTreeMap;
@@ -17,13 +17,16 @@ use std::collections::BTreeMap;
 pub(super) fn delete(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
     let known = listed(admin, KIND, &[])?;
     let mut report = Report::default();
-    for group in chosen(admin, arguments)? {
+    let delete = async |group: String| {
         let refused = |code, text: String| Err(Trouble::refused(code, Some(&text)));
         let result = match known.iter().find(|listing| listing.name == group).map(|listing| listing.state.as_str()) {
             None => refused(ErrorCode::GROUP_ID_NOT_FOUND, format!("Group '{group}' is not a share group.")),
-            Some("Empty") => admin.delete(Group::named(&group)).wait().map_err(Trouble::from),
+            Some("Empty") => admin.delete(Group::named(&group)).await.map_err(Trouble::from),
             Some(_) => refused(ErrorCode::NON_EMPTY_GROUP, format!("Share group '{group}' is not EMPTY.")),
         };
+        (group, result)
+    };
+    for (group, result) in pipelined(chosen(admin, arguments)?.into_iter().map(delete)).wait() {
         report.add(&group, result);
     }
     report.print("share", "");
@@ -66,15 +69,16 @@ pub(super) fn reset_offsets(admin: &Admin, arguments: &Arguments) -> Result<(), 
         Err(error) if error.code() != Some(ErrorCode::GROUP_ID_NOT_FOUND) => return usage(Trouble::from(error).text()),
         Ok(_) | Err(_) => {}
     }
-    let offsets = || admin.describe(ShareOffsets::of(group)).wait().map_err(Ended::plain);
+    let offsets = async || admin.describe(ShareOffsets::of(group)).await.map_err(Ended::plain);
     let places: Partitions = match arguments.topic.is_empty() {
-        true => offsets()?.into_keys().collect_tree(),
-        false => reset::of_topics(admin, &arguments.topic)?,
+        true => offsets().wait()?.into_keys().collect_tree(),
+        false => reset::of_topics(admin, &arguments.topic).wait()?,
     };
-    plan::check(admin, &places)?;
-    let starts =
-        || Ok(offsets()?.into_iter().filter_map(|(place, offset)| Some((place, offset.start?))).collect_tree());
-    let plan = plan::plan(admin, arguments.scenario()?, group, &places, starts)?;
+    plan::check(admin, &places).wait()?;
+    let starts = async {
+        Ok(offsets().await?.into_iter().filter_map(|(place, offset)| Some((place, offset.start?))).collect_tree())
+    };
+    let plan = plan::plan(admin, arguments.scenario()?, group, &places, starts).wait()?;
     if arguments.options.execute && !plan.is_empty() {
         let set = |offsets: ShareOffsets, (place, offset)| offsets.partition(place, At::Offset(offset));
         admin.alter(plan.clone().into_iter().fold(ShareOffsets::of(group), set)).wait().map_err(Ended::plain)?;

@@ -5,32 +5,40 @@ use crate::groups::ended::{Ended, print_error};
 use crate::groups::listing::{report_members, report_state};
 use crate::groups::table::{self, Column, WIDE, assignment, cell};
 use crate::output::{self, json};
-use ottla_client::admin::{Coordinator, GroupDescription, MemberDescription, ShareGroup, ShareOffset, ShareOffsets};
-use ottla_client::{Admin, TopicPartition, Wait};
+use ottla_client::admin::{
+    Broker, Coordinator, GroupDescription, MemberDescription, ShareGroup, ShareOffset, ShareOffsets,
+};
+use ottla_client::{Admin, TopicPartition, Wait, pipelined};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// Prints a table for each group.
 pub(super) fn groups(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
     let names = chosen(admin, arguments)?;
-    let described = names.iter().map(|name| admin.describe(ShareGroup::named(name)).wait());
-    for group in described.collect::<Result<Vec<_>, _>>()? {
-        if arguments.options.members {
-            members(&group, arguments.options.verbose);
-        } else if arguments.options.state.is_some() {
-            state(admin, &group, arguments.options.verbose)?;
-        } else {
-            offsets(admin, &group.name, arguments.options.verbose)?;
+    let described = pipelined(names.iter().map(|name| admin.describe(ShareGroup::named(name)))).wait();
+    let groups = described.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let verbose = arguments.options.verbose;
+    if arguments.options.members {
+        groups.iter().for_each(|group| members(group, verbose));
+    } else if arguments.options.state.is_some() {
+        let coordinators = pipelined(names.iter().map(|name| admin.describe(Coordinator::of_group(name)))).wait();
+        for (group, coordinator) in groups.iter().zip(coordinators) {
+            state(group, &coordinator?, verbose);
+        }
+    } else {
+        let starts = pipelined(names.iter().map(|name| admin.describe(ShareOffsets::of(name)))).wait();
+        for (name, starts) in names.iter().zip(starts) {
+            offsets(name, starts?, verbose);
         }
     }
     Ok(())
 }
 
-fn offsets(admin: &Admin, group: &str, verbose: bool) -> Result<(), Ended> {
-    let offsets = admin.describe(ShareOffsets::of(group)).wait()?;
+fn offsets(group: &str, offsets: BTreeMap<TopicPartition, ShareOffset>, verbose: bool) {
     offsets.iter().for_each(|(place, offset)| json::item(|| as_json(group, place, offset)));
     if offsets.is_empty() {
         output::line(format_args!("\nShare group '{group}' has no offset information."));
-        return Ok(());
+        return;
     }
     let rows = offsets.into_iter().map(|(place, offset)| {
         let epoch = cell(offset.leader_epoch);
@@ -45,13 +53,11 @@ fn offsets(admin: &Admin, group: &str, verbose: bool) -> Result<(), Ended> {
         Column::last("LAG"),
     ];
     table::print_apart(&columns, &rows.collect::<Vec<_>>());
-    Ok(())
 }
 
-fn state(admin: &Admin, group: &GroupDescription, verbose: bool) -> Result<(), Ended> {
-    let broker = admin.describe(Coordinator::of_group(&group.name)).wait()?;
+fn state(group: &GroupDescription, broker: &Broker, verbose: bool) {
     note_state(group);
-    report_state(group, &broker);
+    report_state(group, broker);
     let coordinator = format!("{}:{}  ({})", broker.host, broker.port, broker.id);
     let (own, assignment) = group.epochs.unwrap_or_default();
     let members = group.members.len().to_string();
@@ -65,7 +71,6 @@ fn state(admin: &Admin, group: &GroupDescription, verbose: bool) -> Result<(), E
         Column::last("#MEMBERS"),
     ];
     table::print_apart(&columns, &[row]);
-    Ok(())
 }
 
 fn members(group: &GroupDescription, verbose: bool) {

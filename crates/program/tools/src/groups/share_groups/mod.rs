@@ -14,7 +14,7 @@ use super::listing;
 use crate::connection::Properties;
 use crate::failure::Failure;
 use ottla_client::admin::Configs;
-use ottla_client::{Admin, RequestError, Wait};
+use ottla_client::{Admin, RequestError};
 use ottla_host::CollectTree;
 
 /// The type of the groups.
@@ -34,7 +34,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     if arguments.redrive {
         return redrive::run(&client, &groups, arguments);
     }
-    groups.iter().try_for_each(|group| inspect::print(&client, group, timeout))
+    inspect::run(&client, &groups, timeout)
 }
 
 fn act(arguments: &Arguments) -> Result<(), Ended> {
@@ -61,8 +61,8 @@ fn chosen(admin: &Admin, arguments: &Arguments) -> Result<Vec<String>, RequestEr
 }
 
 /// Returns the settings of a group that have a value.
-fn settings(admin: &Admin, group: &str) -> Result<Properties, RequestError> {
-    let settings = admin.describe(Configs::group(group)).wait()?.into_iter();
+async fn settings(admin: &Admin, group: &str) -> Result<Properties, RequestError> {
+    let settings = admin.describe(Configs::group(group)).await?.into_iter();
     Ok(settings
         .filter_map(|setting| Some((setting.name, setting.value.filter(|value| !value.is_empty())?)))
         .collect_tree())

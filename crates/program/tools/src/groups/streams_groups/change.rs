@@ -7,7 +7,7 @@ use crate::groups::ended::{Ended, print_error, usage};
 use crate::groups::reset::{self, plan};
 use crate::output;
 use ottla_client::admin::{Group, StreamsGroup, StreamsGroupDescription};
-use ottla_client::{Admin, Offsets, Partitions, Topic, Wait};
+use ottla_client::{Admin, Offsets, Partitions, Topic, Wait, pipelined};
 use ottla_host::CollectTree;
 use ottla_wire::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,8 +16,9 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn delete(admin: &Admin, arguments: &Arguments, groups: &[String]) -> Result<(), Ended> {
     let mut report = Report::default();
     let mut topics = Vec::new();
-    for name in groups.iter().collect_tree::<BTreeSet<_>>() {
-        let result = delete_group(admin, name).map(|group| topics.extend(topics_to_delete(arguments, &group)));
+    let names: BTreeSet<&String> = groups.iter().collect_tree();
+    for (name, result) in names.iter().zip(pipelined(names.iter().map(|name| delete_group(admin, name))).wait()) {
+        let result = result.map(|group| topics.extend(topics_to_delete(arguments, &group)));
         report.add(name, result.map_err(|(Ended::Failed(why) | Ended::Usage(why))| why));
     }
     report.print("streams", ".");
@@ -32,13 +33,13 @@ pub(super) fn delete(admin: &Admin, arguments: &Arguments, groups: &[String]) ->
 }
 
 /// Deletes a group and returns what it was. The request would delete a group of any kind, so the kind is checked first.
-fn delete_group(admin: &Admin, name: &str) -> Result<StreamsGroupDescription, Ended> {
-    let Some(group) = described(admin, name)? else {
+async fn delete_group(admin: &Admin, name: &str) -> Result<StreamsGroupDescription, Ended> {
+    let Some(group) = described(admin, name).await? else {
         let text =
             format!("java.lang.IllegalArgumentException: Group '{name}' does not exist or is not a streams group.");
         return Err(Ended::Failed(text));
     };
-    admin.delete(Group::named(name)).wait()?;
+    admin.delete(Group::named(name)).await?;
     Ok(group)
 }
 
@@ -46,15 +47,15 @@ fn delete_group(admin: &Admin, name: &str) -> Result<StreamsGroupDescription, En
 pub(super) fn reset(admin: &Admin, arguments: &Arguments, groups: &[String]) -> Result<(), Ended> {
     let mut plans = BTreeMap::new();
     for name in groups {
-        let group = described(admin, name)?;
+        let group = described(admin, name).wait()?;
         if group.as_ref().is_some_and(|group| !reset::is_inactive(name, &group.state)) {
             continue;
         }
         let places = places_to_reset(admin, arguments, name)?;
         let scenario = arguments.options.target.required(&arguments.shift, groups.len() == 1)?;
-        let plan = plan::plan(admin, scenario, name, &places, || reset::committed(admin, name))?;
+        let plan = plan::plan(admin, scenario, name, &places, reset::committed(admin, name)).wait()?;
         if arguments.options.execute {
-            reset::commit(admin, name, &plan)?;
+            reset::commit(admin, name, &plan).wait()?;
         }
         plans.insert(name.clone(), plan);
         if let Some(group) = group {
@@ -72,9 +73,9 @@ fn places_to_reset(admin: &Admin, arguments: &Arguments, name: &str) -> Result<P
     if arguments.input_topic.is_empty() && arguments.options.target.from_file.is_none() {
         return usage("One of the reset scopes should be defined: --all-input-topics, --input-topic.");
     }
-    let places = reset::of_topics(admin, &arguments.input_topic)?;
-    plan::check(admin, &places)?;
-    let committed = reset::committed(admin, name)?;
+    let places = reset::of_topics(admin, &arguments.input_topic).wait()?;
+    plan::check(admin, &places).wait()?;
+    let committed = reset::committed(admin, name).wait()?;
     if places.iter().all(|place| committed.contains_key(place)) {
         return Ok(places);
     }
@@ -102,8 +103,8 @@ fn inputs(admin: &Admin, name: &str) -> Result<Partitions, Ended> {
 }
 
 /// Returns the group, unless it does not exist or is of another kind.
-fn described(admin: &Admin, name: &str) -> Result<Option<StreamsGroupDescription>, Ended> {
-    match admin.describe(StreamsGroup::named(name)).wait() {
+async fn described(admin: &Admin, name: &str) -> Result<Option<StreamsGroupDescription>, Ended> {
+    match admin.describe(StreamsGroup::named(name)).await {
         Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(None),
         described => Ok(Some(described?)),
     }

@@ -4,8 +4,8 @@ use super::Arguments;
 use crate::groups::ended::{Ended, print_error};
 use crate::groups::table::{self, Column, WIDE, cell};
 use crate::output::{self, json};
-use ottla_client::admin::{Coordinator, LogOffsets, StreamsGroup, StreamsGroupDescription, Tasks};
-use ottla_client::{Admin, At, Offsets, Partitions, TopicPartition, Wait};
+use ottla_client::admin::{Broker, Coordinator, LogOffsets, StreamsGroup, StreamsGroupDescription, Tasks};
+use ottla_client::{Admin, At, Committed, Offsets, Partitions, TopicPartition, Wait, pipelined};
 use ottla_host::CollectTree;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -13,25 +13,61 @@ use std::collections::BTreeMap;
 /// Least width of the columns with long titles.
 const WIDER: usize = 25;
 
-/// Prints the view that the options choose.
-pub(super) fn print(admin: &Admin, arguments: &Arguments, name: &str) -> Result<(), Ended> {
-    let group = admin.describe(StreamsGroup::named(name)).wait()?;
-    if arguments.topology {
-        topology(&group);
-        return Ok(());
+/// What a view needs beside the description of its group.
+enum StreamsView {
+    Topology,
+    Members,
+    State(Broker),
+    Lag(LagOffsets),
+}
+
+struct LagOffsets {
+    committed: BTreeMap<TopicPartition, Committed>,
+    starts: BTreeMap<TopicPartition, i64>,
+    ends: BTreeMap<TopicPartition, i64>,
+}
+
+/// Prints the view that the options choose, for each group.
+pub(super) fn print(admin: &Admin, arguments: &Arguments, names: &[String]) -> Result<(), Ended> {
+    let verbose = arguments.options.verbose;
+    for read in pipelined(names.iter().map(|name| read(admin, arguments, name))).wait() {
+        let (group, view) = read?;
+        if !arguments.topology && group.members.is_empty() && !json::is_wanted() {
+            print_error(&format!("Streams group '{}' has no active members.", group.name));
+        }
+        match view {
+            StreamsView::Topology => topology(&group),
+            StreamsView::Members => {
+                report_members(&group);
+                members(&group, verbose);
+            }
+            StreamsView::State(coordinator) => state(&group, &coordinator, verbose),
+            StreamsView::Lag(offsets) => lag(&group, offsets, verbose),
+        }
     }
-    if group.members.is_empty() && !json::is_wanted() {
-        print_error(&format!("Streams group '{name}' has no active members."));
-    }
-    if arguments.options.members {
-        report_members(&group);
-        members(&group, arguments.options.verbose);
-        Ok(())
+    Ok(())
+}
+
+async fn read(
+    admin: &Admin,
+    arguments: &Arguments,
+    name: &str,
+) -> Result<(StreamsGroupDescription, StreamsView), Ended> {
+    let group = admin.describe(StreamsGroup::named(name)).await?;
+    let view = if arguments.topology {
+        StreamsView::Topology
+    } else if arguments.options.members {
+        StreamsView::Members
     } else if arguments.options.state.is_some() {
-        state(admin, &group, arguments.options.verbose)
+        StreamsView::State(admin.describe(Coordinator::of_group(name)).await?)
     } else {
-        lag(admin, &group, arguments.options.verbose)
-    }
+        let committed = admin.describe(Offsets::of(name)).await?;
+        let places =
+            if group.members.is_empty() { committed.keys().cloned().collect_tree() } else { read_by_members(&group) };
+        let starts = log_offsets(admin, &places, At::Earliest).await?;
+        StreamsView::Lag(LagOffsets { committed, starts, ends: log_offsets(admin, &places, At::Latest).await? })
+    };
+    Ok((group, view))
 }
 
 /// Prints a table, unless it has no rows.
@@ -84,7 +120,7 @@ fn tasks(prefix: &str, tasks: &Tasks) -> String {
     text
 }
 
-fn state(admin: &Admin, group: &StreamsGroupDescription, verbose: bool) -> Result<(), Ended> {
+fn state(group: &StreamsGroupDescription, broker: &Broker, verbose: bool) {
     let columns = [
         Column::growing("GROUP", WIDE),
         Column::growing("COORDINATOR (ID)", WIDER),
@@ -94,7 +130,6 @@ fn state(admin: &Admin, group: &StreamsGroupDescription, verbose: bool) -> Resul
         Column::growing("TARGET-ASSIGNMENT-EPOCH", WIDER).only_if(verbose),
         Column::last("#MEMBERS"),
     ];
-    let broker = admin.describe(Coordinator::of_group(&group.name)).wait()?;
     let row = [
         group.name.clone(),
         format!("{}:{} ({})", broker.host, broker.port, broker.id.0),
@@ -116,11 +151,10 @@ fn state(admin: &Admin, group: &StreamsGroupDescription, verbose: bool) -> Resul
         })
     });
     table::print(&columns, &[row]);
-    Ok(())
 }
 
 /// Prints the lag in the partitions of active tasks. A group without members has it for the partitions with offsets.
-fn lag(admin: &Admin, group: &StreamsGroupDescription, verbose: bool) -> Result<(), Ended> {
+fn lag(group: &StreamsGroupDescription, offsets: LagOffsets, verbose: bool) {
     let columns = [
         Column::growing("GROUP", WIDE),
         Column::growing("TOPIC", WIDE),
@@ -130,10 +164,7 @@ fn lag(admin: &Admin, group: &StreamsGroupDescription, verbose: bool) -> Result<
         Column::growing("LOG-END-OFFSET", WIDE).only_if(verbose),
         Column::last("OFFSET-LAG"),
     ];
-    let committed = admin.describe(Offsets::of(&group.name)).wait()?;
-    let places =
-        if group.members.is_empty() { committed.keys().cloned().collect_tree() } else { read_by_members(group) };
-    let (starts, ends) = (log_offsets(admin, &places, At::Earliest)?, log_offsets(admin, &places, At::Latest)?);
+    let LagOffsets { committed, starts, ends } = offsets;
     let rows = ends.iter().map(|(place, end)| {
         let known = committed.get(place);
         let next = known.map(|known| known.offset).or(starts.get(place).copied());
@@ -158,7 +189,6 @@ fn lag(admin: &Admin, group: &StreamsGroupDescription, verbose: bool) -> Result<
         ]
     });
     print_rows(&columns, &rows.collect::<Vec<_>>());
-    Ok(())
 }
 
 fn read_by_members(group: &StreamsGroupDescription) -> Partitions {
@@ -173,8 +203,8 @@ fn read_by_members(group: &StreamsGroupDescription) -> Partitions {
 }
 
 /// Returns an offset of each partition that has a leader. A task may have a number that some of its topics lack.
-fn log_offsets(admin: &Admin, places: &Partitions, at: At) -> Result<BTreeMap<TopicPartition, i64>, Ended> {
-    let found = admin.describe(LogOffsets::of(places.iter().cloned(), at)).wait()?;
+async fn log_offsets(admin: &Admin, places: &Partitions, at: At) -> Result<BTreeMap<TopicPartition, i64>, Ended> {
+    let found = admin.describe(LogOffsets::of(places.iter().cloned(), at)).await?;
     Ok(found.into_iter().filter_map(|(place, found)| Some((place, found.ok()??.offset))).collect_tree())
 }
 

@@ -28,7 +28,7 @@ fn act(arguments: &Arguments) -> Result<(), Ended> {
     }
     let groups = listing::chosen(&admin, &arguments.options, KIND)?;
     if arguments.options.describe {
-        groups.iter().try_for_each(|group| describe::print(&admin, arguments, group))
+        describe::print(&admin, arguments, &groups)
     } else if arguments.options.delete {
         change::delete(&admin, arguments, &groups)
     } else if arguments.options.reset_offsets {

@@ -6,7 +6,7 @@ use crate::mirrors::target::{Changes, Target};
 use crate::mirrors::words;
 use crate::output;
 use ottla_client::admin::{At, ShareOffsets};
-use ottla_client::{Admin, Offsets, TopicPartition, Wait};
+use ottla_client::{Admin, Offsets, RequestError, TopicPartition, Wait, pipelined};
 use ottla_metadata::mirror::RECOVER;
 use ottla_mirror::overview::{MirrorView, PartitionView, TopicView};
 use ottla_mirror::query;
@@ -70,23 +70,30 @@ fn lower_offsets(admin: &Admin, cuts: &BTreeMap<TopicPartition, i64>) -> Result<
             live.join(", ")
         )));
     }
-    for group in ahead {
-        for (place, cut) in cuts.iter().filter(|(place, cut)| is_beyond(&group, place, **cut)) {
-            let lowered = if group.is_share() {
-                admin.alter(ShareOffsets::of(&group.name).partition(place.clone(), At::Offset(*cut))).wait()
-            } else {
-                admin.alter(Offsets::of(&group.name).partition(place.clone(), At::Offset(*cut))).wait()
-            };
-            lowered.map_err(|error| {
-                let name = &group.name;
-                Failure::new(format!(
-                    "nothing is removed, because group {name} cannot be set back: {error}. Stop its members."
-                ))
-            })?;
-            output::line(format_args!("Set group {} back to offset {cut} of {place}.", group.name));
+    let results = pipelined(ahead.iter().map(|group| lower(admin, group, cuts))).wait();
+    for (group, lowered) in ahead.iter().zip(results) {
+        let name = &group.name;
+        lowered.map_err(|error| {
+            Failure::new(format!(
+                "nothing is removed, because group {name} cannot be set back: {error}. Stop its members."
+            ))
+        })?;
+        for (place, cut) in cuts.iter().filter(|(place, cut)| is_beyond(group, place, **cut)) {
+            output::line(format_args!("Set group {name} back to offset {cut} of {place}."));
         }
     }
     Ok(())
+}
+
+async fn lower(admin: &Admin, group: &query::Group, cuts: &BTreeMap<TopicPartition, i64>) -> Result<(), RequestError> {
+    let beyond = cuts.iter().filter(|(place, cut)| is_beyond(group, place, **cut));
+    let wanted = beyond.map(|(place, cut)| (place.clone(), At::Offset(*cut)));
+    if group.is_share() {
+        return admin
+            .alter(wanted.fold(ShareOffsets::of(&group.name), |all, (place, at)| all.partition(place, at)))
+            .await;
+    }
+    admin.alter(wanted.fold(Offsets::of(&group.name), |all, (place, at)| all.partition(place, at))).await
 }
 
 fn is_beyond(group: &query::Group, place: &TopicPartition, cut: i64) -> bool {

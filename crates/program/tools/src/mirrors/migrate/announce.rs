@@ -5,10 +5,21 @@ use super::job::Job;
 use crate::failure::{Failure, While};
 use crate::mirrors::words;
 use ottla_mirror::overview::MirrorView;
-use ottla_mirror::plan::switch::{FENCE_BYTES, FENCE_SETTING};
+use ottla_mirror::plan::switch::{FENCE_BYTES, FENCE_SETTING, expected_wait};
 use ottla_mirror::status::listed;
 use std::collections::BTreeMap;
 use std::io::{IsTerminal, Write, stderr, stdin};
+use std::time::Duration;
+
+/// Tells how long applications will wait, from the times of the last round and of one sample.
+pub(super) fn wait(job: &Job, sample_time: Duration) {
+    let Some(comparison) = job.compared.as_ref().map(|round| round.end - round.start) else { return };
+    job.say(format_args!(
+        "Comparing the clusters took {:.1} s. So applications will wait about {:.0} s after the last of them has left the source.",
+        comparison.as_secs_f64(),
+        expected_wait(comparison, sample_time).as_secs_f64().ceil()
+    ));
+}
 
 pub(super) fn switch(job: &Job, view: &MirrorView, former: Option<&Values>) {
     let topics = words::topics(&view.topics);

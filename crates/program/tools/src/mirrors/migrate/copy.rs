@@ -24,7 +24,7 @@ const TROUBLE_PATIENCE: Duration = Duration::from_secs(30);
 /// How often a round that has ended early is repeated.
 const REPEATS_MAX: u32 = 2;
 /// The age from which the report of a round is renewed before the verdict.
-const ROUND_AGE_MAX: Duration = Duration::from_secs(10);
+pub(super) const ROUND_AGE_MAX: Duration = Duration::from_secs(10);
 
 /// The settings of the source on the command line.
 pub(super) enum Given {
@@ -123,6 +123,7 @@ pub(super) fn check(job: &mut Job, changes: &Changes) -> Result<MirrorView, Fail
 
 /// Runs a round, and fails with its obstacles. A round that ends early is repeated, because an election may be the cause.
 pub(super) fn round(job: &mut Job, changes: &Changes) -> Result<SyncReport, Failure> {
+    let begun = Instant::now();
     let mut report = job.target.round(&job.name, changes.clone())?;
     for _ in 0..REPEATS_MAX {
         if report.failure.is_some() {
@@ -135,7 +136,14 @@ pub(super) fn round(job: &mut Job, changes: &Changes) -> Result<SyncReport, Fail
         job.note_once(report.all_notes());
     }
     job.refuse(&obstacles)?;
+    job.compared = Some(begun..Instant::now());
     Ok(report)
+}
+
+/// Runs a round, and returns whether it has found no obstacle. It prints none, because they may pass.
+pub(super) fn is_clear(job: &mut Job) -> Result<bool, Failure> {
+    let report = job.target.round(&job.name, Changes::new())?;
+    Ok(words::obstacles(&report, &|topic| job.selected.matches(topic)).is_empty())
 }
 
 /// Returns an obstacle if this command sees topics on the source that are to move, but that the mirror does not have.

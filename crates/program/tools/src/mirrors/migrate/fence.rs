@@ -3,7 +3,7 @@
 use super::job::of_source;
 use crate::failure::Failure;
 use ottla_client::admin::{Brokers, ConfigKind};
-use ottla_client::{Admin, RequestError, Route, Wait};
+use ottla_client::{Admin, RequestError, Route, Wait, pipelined};
 use ottla_host::CollectTree;
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_messages::{alter_configs as whole, incremental_alter_configs as single};
@@ -117,8 +117,9 @@ pub(super) fn has_spread(source: &Admin, values: &Values) -> Result<bool, Reques
         configuration_keys: Some(vec![FENCE_SETTING.into()]),
     });
     let request = DescribeConfigsRequest { resources: resources.collect(), ..DescribeConfigsRequest::default() };
-    for broker in source.list(Brokers::all()).wait()? {
-        let reply = source.ask_in(None, &Route::Broker(broker.id), &request).wait()?;
+    let routes = Vec::from_iter(source.list(Brokers::all()).wait()?.iter().map(|broker| Route::Broker(broker.id)));
+    for reply in pipelined(routes.iter().map(|route| source.ask_in(None, route, &request))).wait() {
+        let reply = reply?;
         let mut found = Values::new();
         for topic in reply.body().map_err(|_| unreadable())?.results {
             result(&topic.resource_name, topic.error_code, topic.error_message.as_deref())?;

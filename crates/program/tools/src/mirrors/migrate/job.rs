@@ -12,6 +12,7 @@ use ottla_metadata::mirror::{BOOTSTRAP_SERVERS, Mirror, SOURCE_CLUSTER_ID, is_va
 use ottla_mirror::overview::MirrorView;
 use ottla_mirror::settings::Patterns;
 use std::fmt::Display;
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 /// The name of a new mirror without `--mirror`.
@@ -38,6 +39,8 @@ pub(super) struct Job {
     pub(super) progress: Progress,
     /// Present once an interrupt has something to explain.
     pub(super) stop: Option<Stop>,
+    /// From when to when the last round without obstacles ran.
+    pub(super) compared: Option<Range<Instant>>,
     /// The notes that were printed.
     noted: Vec<String>,
     begun: Instant,
@@ -75,6 +78,7 @@ impl Job {
             progress: Progress::new(|Amount { done, total }| format!("{done} of {total} records copied")),
             begun: Instant::now(),
             stop: None,
+            compared: None,
             noted: Vec::new(),
             target,
             source,

@@ -1,15 +1,14 @@
 //! Reads what still happens on the source: the ends of its partitions, and the groups that read them.
 
 use ottla_client::admin::{
-    self, At, GroupDescription, LogOffsets, MemberDescription, ShareGroup, StreamsGroup, TrueEnds,
+    self, At, GroupDescription, LogOffsets, MemberDescription, PendingOffsets, ShareGroup, StreamsGroup, TrueEnds,
 };
-use ottla_client::{Admin, CallError, RequestError, Route, Topic, TopicPartition, Wait};
+use ottla_client::{Admin, RequestError, Topic, TopicPartition, Wait, pipelined};
 use ottla_host::CollectTree;
-use ottla_messages::offset_fetch::{self, OffsetFetchRequest};
 use ottla_mirror::plan::switch::{End, Reader, Sample};
 use ottla_mirror::query::{self, Group};
 use ottla_mirror::settings::Filter;
-use ottla_wire::{ApiVersion, ErrorCode};
+use ottla_wire::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The names of the topics of a switch.
@@ -48,28 +47,43 @@ fn readers(source: &Admin, topics: &Names, filter: &Filter) -> Result<BTreeMap<S
     let is_consumer = |group: &&Group| !group.is_share() && group.kind != "streams";
     let wanted: Vec<admin::Group> = groups.iter().filter(is_consumer).map(|it| admin::Group::named(&it.name)).collect();
     let mut described = source.describe(wanted).wait()?.into_iter();
-    let mut readers = BTreeMap::new();
-    for group in &groups {
-        let offsets = group.offsets.clone()?.into_iter().filter(|(place, _)| topics.contains(&place.topic));
-        let mut reader =
-            Reader { offsets: offsets.map(|(place, it)| (place, it.offset)).collect_tree(), ..Reader::default() };
+    let calls = groups.iter().map(|group| {
         let description = if is_consumer(&group) { described.next() } else { None };
-        reader.members = match members(source, group, description, topics, &reader) {
-            Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Vec::new(),
-            members => members?,
+        reader(source, group, description, topics)
+    });
+    let mut readers: Vec<Reader> = pipelined(calls).wait().into_iter().collect::<Result<_, _>>()?;
+    let is_resting = |(group, reader): &(&Group, &mut Reader)| {
+        reader.members.is_empty() && !reader.offsets.is_empty() && !group.is_share()
+    };
+    let resting: Vec<_> = groups.iter().zip(&mut readers).filter(is_resting).collect();
+    let pending =
+        source.describe(Vec::from_iter(resting.iter().map(|(group, _)| PendingOffsets::of(&group.name)))).wait()?;
+    for ((_, reader), pending) in resting.into_iter().zip(pending) {
+        reader.has_pending_offsets = match pending {
+            Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => false,
+            pending => pending?.iter().any(|place| topics.contains(&place.topic)),
         };
-        if reader.members.is_empty() && !reader.offsets.is_empty() && !group.is_share() {
-            reader.has_pending_offsets = has_pending_offsets(source, &group.name, topics)?;
-        }
-        if reader != Reader::default() {
-            readers.insert(group.name.clone(), reader);
-        }
     }
-    Ok(readers)
+    let names = groups.into_iter().map(|group| group.name);
+    Ok(names.zip(readers).filter(|(_, reader)| *reader != Reader::default()).collect_tree())
+}
+
+async fn reader(
+    source: &Admin,
+    group: &Group,
+    description: Option<Result<GroupDescription, RequestError>>,
+    topics: &Names,
+) -> Result<Reader, RequestError> {
+    let offsets = group.offsets.clone()?.into_iter().filter(|(place, _)| topics.contains(&place.topic));
+    let reader = Reader { offsets: offsets.map(|(place, it)| (place, it.offset)).collect_tree(), ..Reader::default() };
+    match members(source, group, description, topics, &reader).await {
+        Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(reader),
+        members => Ok(Reader { members: members?, ..reader }),
+    }
 }
 
 /// Returns the members that read the topics, or that may get them in a rebalance which is under way.
-fn members(
+async fn members(
     source: &Admin,
     group: &Group,
     description: Option<Result<GroupDescription, RequestError>>,
@@ -78,10 +92,10 @@ fn members(
 ) -> Result<Vec<String>, RequestError> {
     let description = match description {
         Some(description) => description?,
-        None if group.is_share() => source.describe(ShareGroup::named(&group.name)).wait()?,
+        None if group.is_share() => source.describe(ShareGroup::named(&group.name)).await?,
         None if reader.offsets.is_empty() => return Ok(Vec::new()),
         None => {
-            let members = source.describe(StreamsGroup::named(&group.name)).wait()?.members;
+            let members = source.describe(StreamsGroup::named(&group.name)).await?.members;
             return Ok(members.iter().map(|member| named(&member.client, &member.host)).collect());
         }
     };
@@ -93,22 +107,4 @@ fn members(
 
 fn named(client: &str, host: &str) -> String {
     format!("{client} at {}", host.trim_start_matches('/'))
-}
-
-/// Returns whether a transaction has offsets of the group that are not committed yet. Kafka before 2.5 does not tell.
-fn has_pending_offsets(source: &Admin, group: &str, topics: &Names) -> Result<bool, RequestError> {
-    let request = OffsetFetchRequest {
-        group_id: group.into(),
-        topics: None,
-        require_stable: true,
-        ..OffsetFetchRequest::default()
-    };
-    let of_one_group = Some(ApiVersion(offset_fetch::BATCHED.since - 1));
-    let reply = match source.ask_in(of_one_group, &Route::Group(group.to_owned()), &request).wait() {
-        Err(RequestError::NoAnswer(CallError::Encode(_) | CallError::Unsupported { .. })) => return Ok(false),
-        reply => reply?,
-    };
-    let Ok(response) = reply.body() else { return Ok(true) };
-    let mut partitions = response.topics.iter().filter(|it| topics.contains(&*it.name)).flat_map(|it| &it.partitions);
-    Ok(partitions.any(|partition| partition.error_code == ErrorCode::UNSTABLE_OFFSET_COMMIT.code()))
 }

@@ -44,12 +44,15 @@ pub(super) fn run(job: &mut Job, options: Options) -> Result<(), Failure> {
     let groups = rules(&view.mirror)?.groups;
     // The time of the check counts towards the quiet of the source.
     let sampled = names(&view);
+    let begun = job.elapsed();
     let first = sample::take(&job.source, &sampled, &groups).ok().map(|first| Watch::new(job.elapsed(), first));
+    let sample_time = job.elapsed().saturating_sub(begun);
     let has_begun = view.topics.iter().any(|topic| topic.settings.state == State::Draining);
     let explained =
         |failure| Failure::new(format!("{failure} {}", if has_begun { UNFINISHED } else { "Nothing was changed." }));
     let view = copy::check(job, &Changes::new()).map_err(explained)?;
     let former = options.has_fence.then(|| former_values(job, &view)).transpose().map_err(explained)?;
+    announce::wait(job, sample_time);
     announce::switch(job, &view, former.as_ref());
     if !options.is_confirmed {
         announce::confirm().map_err(explained)?;
@@ -126,9 +129,6 @@ impl Switch {
         }
         // A refusal after the fence would leave both clusters closed.
         self.refuse_newcomers(job)?;
-        if !self.is_forced {
-            copy::round(job, &Changes::new())?;
-        }
         self.close(job)?;
         job.say("Step 4 of 5: Waiting for the last records.");
         let ends = self.until_equal(job, &watched)?;

@@ -5,6 +5,7 @@ use super::fence::{self, Values};
 use super::job::{Job, of_source};
 use super::sample::{self, Names};
 use crate::failure::Failure;
+use crate::mirrors::target::Changes;
 use crate::mirrors::words;
 use ottla_client::admin::{At, LogOffsets};
 use ottla_client::{RequestError, Wait};
@@ -25,6 +26,8 @@ const FAILURE_PATIENCE: Duration = Duration::from_secs(60);
 const REMINDER: Duration = Duration::from_secs(30);
 /// The most lines that name it.
 const LINES_MAX: usize = 20;
+/// The least time between two rounds before the source is quiet. A slow producer makes it stand still again and again.
+const EARLY_ROUND_PAUSE: Duration = Duration::from_secs(10);
 /// The time before which the troubles of partitions are not named, because their leaders are about to report.
 const REPORT_PATIENCE: Duration = Duration::from_secs(7);
 
@@ -109,14 +112,30 @@ impl Watched<'_> {
         }
     }
 
-    /// Waits until the source has no new records, open transactions or readers.
-    pub(super) fn until_quiet(&self, job: &Job, earlier: Option<Watch>) -> Result<(), Failure> {
+    /// Waits until the source has no new records, open transactions or readers, and a round has found no obstacle since.
+    ///
+    /// That round runs as soon as the source stands still, so that its time counts towards the quiet. The round of the check
+    /// serves if the source has stood still since before it.
+    pub(super) fn until_quiet(&self, job: &mut Job, earlier: Option<Watch>) -> Result<(), Failure> {
+        let is_recent = job.compared.as_ref().is_some_and(|round| round.end.elapsed() < copy::ROUND_AGE_MAX);
+        let mut is_compared = is_recent && earlier.as_ref().is_some_and(Watch::is_idle);
+        let mut next_round = Instant::now();
         let mut watch = earlier.map_or_else(|| self.begin(job), Ok)?;
         let mut waiting = Waiting::default();
         loop {
+            let before = watch.last().clone();
             let now = self.observe(job, &mut watch)?;
-            let Err(active) = watch.quiet(now) else { return Ok(()) };
-            waiting.tell(job, &lines(&active));
+            let stands_still = watch.is_idle() && *watch.last() == before;
+            is_compared &= stands_still;
+            match watch.quiet(now) {
+                Ok(()) if is_compared => return Ok(()),
+                Ok(()) => return copy::round(job, &Changes::new()).map(drop),
+                Err(active) => waiting.tell(job, &lines(&active)),
+            }
+            if stands_still && !is_compared && Instant::now() >= next_round {
+                is_compared = copy::is_clear(job)?;
+                next_round = Instant::now() + EARLY_ROUND_PAUSE;
+            }
             job.pause(LOOK_AGAIN)?;
         }
     }

@@ -27,9 +27,12 @@ pub(super) fn read(server: &RestServer<'_>, path: &str, status: &Value, brokers:
     let get = |end: &str| server.call(Method::GET, &format!("{path}/{end}"), None).ok();
     let name = status["name"].as_str().unwrap_or_default();
     // The worker of an unassigned task may be gone, and the request would wait for it.
-    let of_task =
-        |task: &Value| get(&format!("tasks/{}/flow", task["id"].as_u64().filter(|_| task["state"] != "UNASSIGNED")?));
-    let tasks: Option<Vec<Value>> = status["tasks"].as_array().and_then(|tasks| tasks.iter().map(of_task).collect());
+    let of_task = |task: &Value| {
+        Some(format!("{path}/tasks/{}/flow", task["id"].as_u64().filter(|_| task["state"] != "UNASSIGNED")?))
+    };
+    let targets: Option<Vec<String>> = status["tasks"].as_array().and_then(|tasks| tasks.iter().map(of_task).collect());
+    let tasks: Option<Vec<Value>> =
+        targets.and_then(|targets| server.get_each(&targets).into_iter().map(Result::ok).collect());
     let figures = tasks.as_deref().and_then(ConnectorFigures::of_tasks);
     let config: Option<Properties> = get("config").and_then(|config| serde_json::from_value(config).ok());
     let group = config.as_ref().filter(|_| status["type"] == "sink").map(|config| sink_group(name, config));

@@ -6,7 +6,7 @@ use crate::connection::Trouble;
 use crate::failure::Failure;
 use crate::output;
 use ottla_client::admin::{self, Brokers, LogDirs};
-use ottla_client::{Admin, TopicPartition, Wait};
+use ottla_client::{Admin, TopicPartition, Wait, pipelined};
 use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
@@ -85,9 +85,11 @@ pub(super) fn begin(admin: &Admin, directories: &Directories, timeout: Duration)
 /// Sends the moves to their brokers; returns those that have begun.
 fn alter(admin: &Admin, directories: &Directories) -> Result<BTreeSet<Replica>, Trouble> {
     let mut begun = BTreeSet::new();
-    for (replica, path) in directories {
-        let moved = admin::Replica::of(replica.place.clone(), BrokerId(replica.broker), path);
-        match admin.alter(moved).wait() {
+    let moves = directories
+        .iter()
+        .map(|(replica, path)| admin::Replica::of(replica.place.clone(), BrokerId(replica.broker), path));
+    for (replica, result) in directories.keys().zip(pipelined(moves.map(|moved| admin.alter(moved))).wait()) {
+        match result {
             Ok(()) => drop(begun.insert(replica.clone())),
             Err(error) if error.code() == Some(ErrorCode::REPLICA_NOT_AVAILABLE) => {}
             Err(error) => {

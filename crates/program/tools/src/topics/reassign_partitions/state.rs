@@ -4,7 +4,7 @@ use super::Ended;
 use super::plan::{Assignment, list};
 use crate::output::{self, json};
 use ottla_client::admin::{Reassignment, Reassignments};
-use ottla_client::{Admin, RequestError, Topic, TopicPartition, Wait};
+use ottla_client::{Admin, RequestError, Topic, TopicPartition, Wait, pipelined};
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use serde_json::json;
@@ -13,8 +13,9 @@ use std::collections::BTreeSet;
 /// The replicas of every partition of these topics; a topic that does not exist has none.
 pub(super) fn replicas(admin: &Admin, topics: &BTreeSet<&str>) -> Result<Assignment, RequestError> {
     let mut found = Assignment::new();
-    for name in topics {
-        let topic = match admin.describe(Topic::named(*name)).wait() {
+    let described = pipelined(topics.iter().map(|name| admin.describe(Topic::named(*name)))).wait();
+    for (name, topic) in topics.iter().zip(described) {
+        let topic = match topic {
             Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => continue,
             topic => topic?,
         };

@@ -5,7 +5,7 @@ use super::plan::{Assignment, list};
 use crate::output;
 use ottla_balance::{FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS, Ways};
 use ottla_client::admin::{Brokers, Configs};
-use ottla_client::{Admin, RequestError, Wait};
+use ottla_client::{Admin, RequestError, Wait, pipelined};
 use ottla_host::CollectTree;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeSet;
@@ -14,10 +14,10 @@ const DIRECTORY_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 
 /// Limits the bytes per second between brokers.
 pub(super) fn limit_brokers(admin: &Admin, ways: &Ways, rate: i64) -> Result<(), RequestError> {
-    for (topic, [leaders, followers]) in ways.replicas("") {
-        let configs = Configs::topic(topic).set(LEADER_REPLICAS, leaders).set(FOLLOWER_REPLICAS, followers);
-        admin.alter(configs).wait()?;
-    }
+    let limited = ways.replicas("").into_iter().map(|(topic, [leaders, followers])| {
+        Configs::topic(topic).set(LEADER_REPLICAS, leaders).set(FOLLOWER_REPLICAS, followers)
+    });
+    change_topics(admin, limited)?;
     change_brokers(admin, &ways.brokers(), |broker| broker.set(LEADER_RATE, rate).set(FOLLOWER_RATE, rate))?;
     output::line(format_args!("The inter-broker throttle limit was set to {rate} B/s"));
     Ok(())
@@ -40,10 +40,12 @@ pub(super) fn clear(admin: &Admin, partitions: &Assignment) -> Result<(), Ended>
     let topics: BTreeSet<&str> = partitions.keys().map(|place| place.topic.as_str()).collect_tree();
     let names = topics.iter().copied().collect::<Vec<_>>().join(",");
     output::line(format_args!("Clearing topic-level throttles on topic{} {names}", plural(topics.len())));
-    for topic in topics {
-        admin.alter(Configs::topic(topic).unset(LEADER_REPLICAS).unset(FOLLOWER_REPLICAS)).wait()?;
-    }
-    Ok(())
+    let cleared = topics.into_iter().map(|topic| Configs::topic(topic).unset(LEADER_REPLICAS).unset(FOLLOWER_REPLICAS));
+    Ok(change_topics(admin, cleared)?)
+}
+
+fn change_topics(admin: &Admin, changes: impl Iterator<Item = Configs>) -> Result<(), RequestError> {
+    pipelined(changes.map(|configs| admin.alter(configs))).wait().into_iter().collect()
 }
 
 fn change_brokers(

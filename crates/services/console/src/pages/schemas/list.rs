@@ -10,6 +10,7 @@ use crate::parts::text::visible;
 use crate::parts::{PageAddress, copy};
 use crate::visit::{Outcome, Page, PageContext};
 use maud::html;
+use ottla_client::pipelined;
 use ottla_net::http::escape;
 use ottla_schema::client::stored::Version;
 
@@ -51,9 +52,10 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
         names.into_iter().map(|name| Subject { name, latest: None, topic: None }).collect(),
         SORT,
     );
-    for subject in &mut cut.rows {
+    let latest = pipelined(cut.rows.iter().map(|subject| registry.service.latest(&subject.name))).await;
+    for (subject, latest) in cut.rows.iter_mut().zip(latest) {
         // A subject whose name cannot be requested is still listed.
-        subject.latest = registry.service.latest(&subject.name).await.or_else(|error| error.unless_refused(None))?;
+        subject.latest = latest.or_else(|error| error.unless_refused(None))?;
         subject.topic = topic_of(&view, &subject.name);
     }
     Ok(render(&cx.place, &Data { count, cut, may_write: registry.may_write }).into())

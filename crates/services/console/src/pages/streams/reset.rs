@@ -10,7 +10,7 @@ use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
-use ottla_client::{At, Offsets, Topic};
+use ottla_client::{At, Offsets, Topic, pipelined};
 use ottla_net::http::StatusCode;
 use ottla_wire::ErrorCode;
 
@@ -41,8 +41,8 @@ fn command(application: &Application) -> Command {
 
 /// Half a reset would count records twice, so all rights are checked before anything changes.
 async fn may_reset(cx: &PageContext, application: &Application) -> Result<bool, Problem> {
-    for topic in &application.internal {
-        match cx.rights(Resource::Topic(topic)).await {
+    for rights in pipelined(application.internal.iter().map(|topic| cx.rights(Resource::Topic(topic)))).await {
+        match rights {
             Ok(rights) if rights.allows(Operation::Delete) => {}
             Ok(_) => return Ok(false),
             // An earlier reset has deleted it.
@@ -111,8 +111,8 @@ pub(super) async fn reset(cx: &PageContext) -> Outcome {
             .alter(places.fold(Offsets::of(name), |offsets, place| offsets.partition(place.clone(), At::Earliest)))
             .await?;
     }
-    for topic in &application.internal {
-        if let Err(error) = admin.delete(Topic::named(topic)).await
+    for deleted in pipelined(application.internal.iter().map(|topic| admin.delete(Topic::named(topic)))).await {
+        if let Err(error) = deleted
             && error.code() != Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
         {
             let mut problem = Problem::from(error);

@@ -13,7 +13,7 @@ use ottla_client::admin::{
     Brokers, Configs, HangingTransaction, HangingTransactions, LogOffsets, Operation, ProducerState, Producers, Topics,
     Transaction, TransactionDescription, Transactions,
 };
-use ottla_client::{Admin, At, RequestError, TopicPartition};
+use ottla_client::{Admin, At, RequestError, TopicPartition, pipelined};
 use ottla_wire::ErrorCode;
 use std::time::Duration;
 
@@ -98,8 +98,10 @@ async fn open(admin: &Admin) -> Result<(Vec<Open>, usize), RequestError> {
         listings = older;
     }
     let mut open = Vec::new();
-    for listing in listings.into_iter().take(DESCRIBED_MAX) {
-        match admin.describe(Transaction::of(&listing.id)).await {
+    listings.truncate(DESCRIBED_MAX);
+    let described = pipelined(listings.iter().map(|listing| admin.describe(Transaction::of(&listing.id)))).await;
+    for (listing, described) in listings.into_iter().zip(described) {
+        match described {
             Ok(found) if OPEN.contains(&found.state.as_str()) => open.push(Open { id: listing.id, found }),
             Err(error) if error.code() != Some(ErrorCode::TRANSACTIONAL_ID_NOT_FOUND) => return Err(error),
             Ok(_) | Err(_) => {}

@@ -8,29 +8,76 @@ use crate::groups::table::{self, Column, width};
 use crate::output::{self, json};
 use crate::when::now_ms;
 use ottla_client::admin::{
-    GroupDescription, RangeReader, ShareGroup, ShareOffset, ShareOffsets, ShareRange, ShareState,
+    At, ByPartition, GroupDescription, LogOffset, LogOffsets, RangeError, ShareGroup, ShareOffset, ShareOffsets,
+    ShareRange, ShareState,
 };
-use ottla_client::{Client, Record, RequestError, TopicPartition, Wait};
+use ottla_client::consume::ReadRange;
+use ottla_client::{Admin, Client, Record, RequestError, TopicPartition, Wait, pipelined};
 use ottla_wire::error::ErrorCode;
 use reason::{First, Queue, Rules, age, is_finished};
 use serde_json::json;
-use std::ops::ControlFlow;
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::{Duration, Instant};
 
 /// Characters of a key that are shown.
 const KEY_SHOWN: usize = 40;
 const TITLES: [&str; 4] = ["PARTITION", "LAG", "OLDEST", "FIRST UNFINISHED RECORD"];
 
-/// Prints the table of a group, and a sentence for each partition with unfinished records.
-pub(super) fn print(client: &Client, name: &str, timeout: Duration) -> Result<(), Failure> {
+/// The size of a fetch. The record that is looked for is mostly the first.
+const FETCH_BYTES: i32 = 64 << 10;
+/// The pause after a fetch without records, as during a download from tiered storage.
+const FETCH_PAUSE: Duration = Duration::from_millis(20);
+
+/// What the coordinator knows of a group.
+struct InspectedGroup {
+    description: GroupDescription,
+    offsets: BTreeMap<TopicPartition, ShareOffset>,
+    rules: Rules,
+}
+
+/// The logs of all partitions of the groups.
+struct LogReader<'a> {
+    client: &'a Client,
+    timeout: Duration,
+    starts: ByPartition<Option<LogOffset>>,
+    ends: ByPartition<Option<LogOffset>>,
+    stable_ends: ByPartition<Option<LogOffset>>,
+}
+
+/// Reads all groups and partitions side by side, and prints the groups in their order.
+pub(super) fn run(client: &Client, names: &[String], timeout: Duration) -> Result<(), Failure> {
     let admin = client.admin();
-    let group = admin.describe(ShareGroup::named(name)).wait()?;
-    let offsets = admin.describe(ShareOffsets::of(name)).wait()?;
-    let rules = Rules::read(&permitted(settings(&admin, name))?.unwrap_or_default());
-    let mut log = RangeReader::open(&admin, timeout).wait()?;
+    let groups = pipelined(names.iter().map(|name| describe(&admin, name))).wait();
+    let partitions = || groups.iter().flatten().flat_map(|group| group.offsets.iter().map(move |own| (group, own)));
+    let at = |at| LogOffsets::of(partitions().map(|(_, (place, _))| place.clone()), at);
+    let logs = LogReader {
+        client,
+        timeout,
+        starts: admin.describe(at(At::Earliest)).wait()?,
+        ends: admin.describe(at(At::Latest)).wait()?,
+        stable_ends: admin.describe(at(At::Latest).committed()).wait()?,
+    };
+    let queues = partitions().map(|(group, (place, offset))| logs.look(&group.description, place, *offset));
+    let mut queues = pipelined(queues).wait().into_iter();
+    groups.into_iter().try_for_each(|group| print(group?, &mut queues))
+}
+
+async fn describe(admin: &Admin, name: &str) -> Result<InspectedGroup, RequestError> {
+    Ok(InspectedGroup {
+        description: admin.describe(ShareGroup::named(name)).await?,
+        offsets: admin.describe(ShareOffsets::of(name)).await?,
+        rules: Rules::read(&permitted(settings(admin, name).await)?.unwrap_or_default()),
+    })
+}
+
+/// Prints the table of a group, and a sentence for each partition with unfinished records. It takes a queue for each partition.
+fn print(group: InspectedGroup, queues: &mut impl Iterator<Item = Result<Queue, Failure>>) -> Result<(), Failure> {
+    let InspectedGroup { description: group, offsets, rules } = group;
+    let name = &group.name;
     let (mut rows, mut sentences) = (Vec::new(), Vec::new());
-    for (place, offset) in offsets {
-        let queue = look(client, &mut log, &group, (&place, offset))?;
+    for ((place, offset), queue) in offsets.into_iter().zip(queues) {
+        let queue = queue?;
         let now = now_ms();
         let number = offset.lag.map_or_else(|| "-".to_owned(), |lag| lag.to_string());
         let oldest = queue.first.as_ref().filter(|first| first.timestamp >= 0).map(|first| age(now - first.timestamp));
@@ -60,40 +107,74 @@ pub(super) fn print(client: &Client, name: &str, timeout: Duration) -> Result<()
     Ok(())
 }
 
-fn look(
-    client: &Client,
-    log: &mut RangeReader,
-    group: &GroupDescription,
-    (place, offset): (&TopicPartition, ShareOffset),
-) -> Result<Queue, Failure> {
-    let readers = group.members.iter().filter(|member| member.assigned.contains(place)).count();
-    let mut queue =
-        Queue { members: group.members.len(), readers, has_start: offset.start.is_some(), ..Queue::default() };
-    let Some(start) = offset.start else { return Ok(queue) };
-    let state = ShareState::of(&group.name, offset.topic_id, place.clone());
-    queue.ranges = permitted(client.admin().describe(state).wait())?;
-    let (extent, ranges) = (log.extent(place).wait()?, queue.ranges.as_deref().unwrap_or_default());
-    if start < extent.start && offset.lag != Some(0) {
-        // The state has no ranges below its start, which may have moved meanwhile.
-        let current = client.admin().describe(ShareOffsets::of(&*group.name)).wait()?;
-        queue.deleted = current.get(place).and_then(|offset| offset.start).unwrap_or(start)..extent.start;
+impl LogReader<'_> {
+    async fn look(
+        &self,
+        group: &GroupDescription,
+        place: &TopicPartition,
+        offset: ShareOffset,
+    ) -> Result<Queue, Failure> {
+        let admin = self.client.admin();
+        let readers = group.members.iter().filter(|member| member.assigned.contains(place)).count();
+        let mut queue =
+            Queue { members: group.members.len(), readers, has_start: offset.start.is_some(), ..Queue::default() };
+        let Some(start) = offset.start else { return Ok(queue) };
+        queue.ranges = permitted(admin.describe(ShareState::of(&group.name, offset.topic_id, place.clone())).await)?;
+        let of_place = |all: &ByPartition<Option<LogOffset>>| {
+            all.get(place).cloned().transpose().map(|found| found.flatten().map_or(0, |found| found.offset))
+        };
+        let extent = of_place(&self.starts)?..of_place(&self.ends)?;
+        if start < extent.start && offset.lag != Some(0) {
+            // The state has no ranges below its start, which may have moved meanwhile.
+            let current = admin.describe(ShareOffsets::of(&*group.name)).await?;
+            queue.deleted = current.get(place).and_then(|offset| offset.start).unwrap_or(start)..extent.start;
+        }
+        queue.stable_end = of_place(&self.stable_ends)?;
+        let ranges = queue.ranges.as_deref().unwrap_or_default();
+        queue.first = self.first_unfinished(place, start.max(extent.start)..extent.end, ranges).await?;
+        Ok(queue)
     }
-    queue.stable_end = log.stable_end(place).wait()?;
-    queue.first =
-        log.scan(place, start.max(extent.start)..extent.end, &mut |record| first_unfinished(ranges, record)).wait()?;
-    Ok(queue)
+
+    async fn first_unfinished(
+        &self,
+        place: &TopicPartition,
+        offsets: Range<i64>,
+        ranges: &[ShareRange],
+    ) -> Result<Option<First>, Failure> {
+        let mut range = ReadRange { offsets, bytes_max: FETCH_BYTES, is_committed: false };
+        let mut progress = Instant::now();
+        while !range.offsets.is_empty() {
+            let mut fetched = self.client.read_range(place, &range).await?;
+            for batch in fetched.by_ref() {
+                let batch = batch.map_err(Failure::of)?;
+                let mut records = batch.records().filter(|record| range.offsets.contains(&record.offset));
+                if let Some(first) = records.find_map(|record| unfinished(ranges, record)) {
+                    return Ok(Some(first));
+                }
+            }
+            if fetched.reached > range.offsets.start {
+                range.offsets.start = fetched.reached;
+                progress = Instant::now();
+            } else if progress.elapsed() > self.timeout {
+                return Err(Failure::of(RangeError::Silent(place.clone(), self.timeout)));
+            } else {
+                self.client.host().sleep(FETCH_PAUSE).await;
+            }
+        }
+        Ok(None)
+    }
 }
 
-fn first_unfinished(ranges: &[ShareRange], record: Record<'_>) -> ControlFlow<First> {
+fn unfinished(ranges: &[ShareRange], record: Record<'_>) -> Option<First> {
     let range = ranges.get(ranges.partition_point(|range| range.last < record.offset));
     let stored = range.filter(|range| range.first <= record.offset).copied();
     if stored.as_ref().is_some_and(is_finished) {
-        return ControlFlow::Continue(());
+        return None;
     }
     let key = record
         .key
         .map(|key| String::from_utf8_lossy(key).chars().take(KEY_SHOWN).flat_map(char::escape_debug).collect());
-    ControlFlow::Break(First { offset: record.offset, timestamp: record.timestamp, key, stored })
+    Some(First { offset: record.offset, timestamp: record.timestamp, key, stored })
 }
 
 /// Returns None if the user lacks the right, so that the rest is still shown.
