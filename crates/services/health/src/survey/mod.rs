@@ -27,7 +27,7 @@ use crate::facts::{Facts, StateTopics, TopicFacts};
 use ages::{Ages, Found, MARKERS_MAX, back_off_ms};
 use ottla_client::admin::ClusterId;
 use ottla_client::consume::ReadRange;
-use ottla_client::{Client, RequestError, TopicPartition, pipelined};
+use ottla_client::{Client, PIPELINED_MAX, RequestError, TopicPartition, pipelined};
 use ottla_host::{BoxFuture, Host};
 use std::ops::Range;
 use std::sync::Arc;
@@ -45,8 +45,8 @@ const PAUSE_PER_ITEM: Duration = Duration::from_micros(400);
 /// The time for which a round fetches records for their timestamps, and the most fetches in each of its seconds.
 const FETCHING: Duration = Duration::from_secs(1);
 const FETCHES_PER_SECOND: usize = 200;
-/// The fetches that are in flight at one time. Each brings a whole batch.
-const FETCHES_AT_ONCE: usize = 40;
+/// The fetches that a round begins side by side. Each brings a whole batch, so their number then follows the speed of the link.
+const FIRST_FETCHES: usize = 10;
 
 /// What a survey remembers between rounds.
 #[derive(Default)]
@@ -144,18 +144,28 @@ impl Rounds {
         let most = FETCHES_PER_SECOND * time.as_secs() as usize;
         let mut topics = facts.topics.iter();
         let mut unread = self.ages.wanted(facts, most).into_iter();
-        for _ in 0..most / FETCHES_AT_ONCE {
+        let mut left = most;
+        let mut at_once = FIRST_FETCHES;
+        loop {
+            let begun = host.clock.monotonic();
             let next = || unread.next().or_else(|| topics.find_map(|topic| self.probes.take(topic, facts.at)));
-            let wanted = Vec::from_iter(std::iter::from_fn(next).take(FETCHES_AT_ONCE));
+            let wanted = Vec::from_iter(std::iter::from_fn(next).take(at_once.min(left)));
+            if wanted.is_empty() {
+                return;
+            }
+            left -= wanted.len();
             let found =
                 pipelined(wanted.iter().map(|(place, offset)| self.find_time(host, client, facts, place, *offset)))
                     .await;
             for ((place, offset), found) in wanted.into_iter().zip(found) {
                 self.ages.learn(&place, offset, found.ok_or(facts.at));
             }
-            if host.clock.monotonic() >= deadline {
+            let now = host.clock.monotonic();
+            if now >= deadline {
                 return;
             }
+            let per_second = at_once as u128 * 1000 / now.since(begun).as_millis().max(1);
+            at_once = per_second.clamp(1, PIPELINED_MAX as u128) as usize;
         }
     }
 

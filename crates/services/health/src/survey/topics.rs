@@ -1,6 +1,7 @@
 //! The requests of a round about topics.
 
 use crate::facts::{BrokerFacts, Facts, LogFacts, PartitionFacts, TopicFacts, TopicSettings};
+use futures_util::future::join;
 use ottla_balance::tables;
 use ottla_balance::tiering::Rules;
 use ottla_client::admin::{At, LogOffsets, Topics};
@@ -125,8 +126,8 @@ pub(super) async fn offsets(admin: &Admin, topics: &mut [TopicFacts], brokers: &
                 unsettled.push(place);
             }
         }
-        let stables = read(admin, LogOffsets::of(unsettled, At::Latest).committed()).await;
-        let starts = read(admin, LogOffsets::of(some.iter().cloned(), At::Earliest)).await;
+        let stables = read(admin, LogOffsets::of(unsettled, At::Latest).committed());
+        let (stables, starts) = join(stables, read(admin, LogOffsets::of(some.iter().cloned(), At::Earliest))).await;
         set(topics, stables, |log, stable| log.stable = stable.min(log.end));
         set(topics, starts, |log, start| {
             (log.start, log.stable) = (start.min(log.end), log.stable.max(start.min(log.end)))
