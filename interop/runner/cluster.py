@@ -7,7 +7,7 @@ from subprocess import PIPE
 from . import cache, processes, replicas
 from .members import LANES as MEMBERS
 from .members import Member
-from .network import Network
+from .network import Distance, Network
 from .nodes import CHECKPOINT_EVERY_MS, Cluster
 from .processes import Process
 from .transactions import LANES as COPIERS
@@ -86,7 +86,7 @@ class Story:
     def __init__(self, folder, kinds, options, settings=None):
         self.folder = folder
         self.options = options
-        self.network = Network(range(1, len(kinds) + 1)) if options.network else None
+        self.network = Network(range(1, len(kinds) + 1), Distance.of(options)) if options.network else None
         self.cluster = Cluster(folder, kinds, settings, self.network)
         self.programs = []
         self.copier = None

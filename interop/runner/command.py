@@ -24,6 +24,8 @@ from .console import releases as console_releases
 from .console import run as run_console
 from .console import run_short as run_console_short
 from .console import scale as console_scale
+from .distance import run as run_distance
+from .distance import run_figures as distance_figures
 from .drill import run as run_drill
 from .drill import run_planted as run_drill_planted
 from .growing import run as growing
@@ -279,6 +281,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "tier-apache": tier_apache.run,
     "cluster": cluster.run,
     "network": cuts.run,
+    "distance": run_distance,
+    "distance-figures": distance_figures,
     "outages": outages.run,
     "neighbours": run_neighbours,
     "growing": growing,
@@ -327,6 +331,8 @@ def _parse(arguments):
     parser.add_argument("--become", choices=SERVERS, help="in the lane cluster, the server as which each node is restarted")
     parser.add_argument("--network", action="store_true",
                         help="in the lane cluster, also cut links and slow them down; needs root")
+    parser.add_argument("--round-trip-ms", type=float, default=0, help="of the lanes distance, drill and cluster --network, the delay between any two machines")
+    parser.add_argument("--loss-percent", type=float, default=0, help="of the same lanes, the share of the packets that is lost")
     parser.add_argument("--only", help="of the lanes groups, transactions, network, outages, connect, java-plugins, kerberos, databases, sinks, mqtt, mongodb and truncations, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
                                        "`elections` of mixed; `move` of kill9; of drill, events such as kill+store-down,switch; of sql, parts such as errors,duckdb; "

@@ -5,6 +5,7 @@ import random
 import time
 
 from .. import processes
+from ..network import Distance
 from ..tally import Tally
 from . import events, journal
 from .checker import evidence, planted, rules
@@ -25,7 +26,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 def _run_seed(options: argparse.Namespace, seed: int, folder: pathlib.Path, tally: Tally) -> bool:
     chance = random.Random(seed)
     acts = events.named(options.only, chance) if options.only else events.drawn(chance)
-    with journal.kept(folder), running(folder, acts[0].first_binary()) as company:
+    with journal.kept(folder), running(folder, acts[0].first_binary(), Distance.of(options)) as company:
         watch = Watch(company)
         with watch.watching():
             if not tally.check(f"seed {seed}: the manual's commands repair everything", lambda: _play(company, acts, options.minutes)):

@@ -35,6 +35,7 @@ const RULES: SuiteTable = &[
     ("ksqldb-cases", "test -d \"$KSQLDB_CASES\" || exit 77; cargo test --release -p ottla-sql --lib ksqldb -- --ignored --nocapture"),
     ("sql-duckdb", "interop/run sql --only files,duckdb --rounds 30"),
     ("drill", "interop/run drill --seed 5 --rounds 3 --minutes 2"),
+    ("drill-far", "interop/run drill --seed 5 --rounds 3 --minutes 2 --round-trip-ms 30 --loss-percent 1"),
     ("drill-upgrade", "interop/run drill --rounds 1 --only upgrade"),
     ("growing-kafka", "interop/run growing --server kafka"),
     ("kill9-moved", "interop/run kill9 --rounds 20 --only move"),

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterator
 
 from ... import cache, processes
-from ...network import HOST, Network
+from ...network import HOST, Distance, Network
 from ...programs import ottla_binary
 from ...tier.stores import Minio
 from ...waiting import until
@@ -139,11 +139,11 @@ class Company:
 
 
 @contextlib.contextmanager
-def running(folder: pathlib.Path, binary: str | None = None) -> Iterator[Company]:
+def running(folder: pathlib.Path, binary: str | None = None, distance: Distance | None = None) -> Iterator[Company]:
     """Runs a company during the block. The nodes of `east` begin with `binary`."""
     cache.debian_program("ip", "iproute2")
     with contextlib.ExitStack() as stack:
-        network = stack.enter_context(contextlib.closing(Network(MACHINES)))
+        network = stack.enter_context(contextlib.closing(Network(MACHINES, distance)))
         machines = [stack.enter_context(contextlib.closing(Machine(folder, network, number))) for number in MACHINES]
         shop = stack.enter_context(Shop(folder))
         stack.enter_context(processes.scope())
