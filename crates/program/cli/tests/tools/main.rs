@@ -15,6 +15,7 @@ mod perf;
 mod pipes;
 mod process;
 mod recovery;
+mod round_trips;
 mod scripts;
 mod stored;
 mod streams_reset;
