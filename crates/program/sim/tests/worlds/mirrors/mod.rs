@@ -13,6 +13,7 @@ mod inventories;
 mod readers;
 mod scene;
 mod site;
+mod slow_registry;
 mod stops;
 mod story;
 mod writers;

@@ -39,7 +39,7 @@ pub(super) struct Job {
     pub(super) progress: Progress,
     /// Present once an interrupt has something to explain.
     pub(super) stop: Option<Stop>,
-    /// From when to when the last round without obstacles ran.
+    /// From when to when the last round without obstacles ran, unless it is too old to count.
     pub(super) compared: Option<Range<Instant>>,
     /// The notes that were printed.
     noted: Vec<String>,

@@ -55,7 +55,11 @@ pub(super) fn run(job: &mut Job, options: Options) -> Result<(), Failure> {
     announce::wait(job, sample_time);
     announce::switch(job, &view, former.as_ref());
     if !options.is_confirmed {
+        let asked = job.elapsed();
         announce::confirm().map_err(explained)?;
+        if job.elapsed() > asked + copy::ROUND_AGE_MAX {
+            job.compared = None;
+        }
     }
     job.stop = Some(Stop::listen_with_last_words(UNFINISHED)?);
     let switch = Switch { topics: names(&view), view, groups, former, is_forced: options.is_forced };

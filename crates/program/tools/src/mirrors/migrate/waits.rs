@@ -117,8 +117,7 @@ impl Watched<'_> {
     /// That round runs as soon as the source stands still, so that its time counts towards the quiet. The round of the check
     /// serves if the source has stood still since before it.
     pub(super) fn until_quiet(&self, job: &mut Job, earlier: Option<Watch>) -> Result<(), Failure> {
-        let is_recent = job.compared.as_ref().is_some_and(|round| round.end.elapsed() < copy::ROUND_AGE_MAX);
-        let mut is_compared = is_recent && earlier.as_ref().is_some_and(Watch::is_idle);
+        let mut is_compared = job.compared.is_some() && earlier.as_ref().is_some_and(Watch::is_idle);
         let mut next_round = Instant::now();
         let mut watch = earlier.map_or_else(|| self.begin(job), Ok)?;
         let mut waiting = Waiting::default();
