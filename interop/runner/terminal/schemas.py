@@ -46,6 +46,10 @@ def one_id_has_another_schema_in_each_context(user: User) -> None:
     user.run("ottla produce staff --literal-key 7", b'{"name":"Ada","n":36}')
     equal([(record["key"], record["value"]) for record in user.records("staff")], [(7, {"name": "Ada", "n": 36})])
     equal(json.loads(user.run("ottla sql --json 'SELECT ROWKEY, name FROM staff'")), {"ROWKEY": 7, "name": "Ada"})
+    user.create("rejects")
+    user.run("ottla produce rejects --format lines --value-format bytes --header __connect.errors.topic=staff", b"00000000010641646148")
+    equal([record["value"] for record in user.records("rejects")], [{"name": "Ada", "n": 36}])
+    equal(json.loads(user.run("ottla sql --json 'SELECT name FROM rejects'")), {"name": "Ada"})
 
 
 def missing_registry_is_never_silent(user: User) -> None:

@@ -4,7 +4,7 @@ use super::nodes::call;
 use ottla_client::data::Part;
 use ottla_host::real::host_of_caller;
 use ottla_registry::Registry;
-use ottla_registry::client::{ClientError, Definition, RegistryClient, SchemaCache, SchemaId};
+use ottla_registry::client::{ClientError, Definition, PartSchemaId, RegistryClient, SchemaCache, SchemaId};
 use ottla_testing::Broker;
 use serde_json::json;
 
@@ -79,10 +79,53 @@ async fn id_and_imports_are_looked_up_in_the_context_of_the_subject() {
         SchemaCache::new(&host_of_caller().unwrap(), RegistryClient::new(&settings.into()).unwrap())
     });
     let read = async |cache: &SchemaCache, topic, id| {
-        cache.reader_in((topic, Part::Value), id).await.unwrap().read_text(&[0], 1 << 20).unwrap()
+        cache.reader_in(topic, &PartSchemaId::new(Part::Value, id)).await.unwrap().read_text(&[0], 1 << 20).unwrap()
     };
     assert_eq!(read(&whole, "orders", SchemaId::Number(2)).await, r#"{"orders":"PAID"}"#);
     assert_eq!(read(&whole, "staff", SchemaId::Number(2)).await, r#"{"staff":"HIRED"}"#);
     assert_eq!(read(&whole, "staff", SchemaId::Guid(guid)).await, r#"{"staff":"HIRED"}"#);
     assert_eq!(read(&of_hr, "dead-letters", SchemaId::Number(2)).await, r#"{"staff":"HIRED"}"#);
+}
+
+/// Returns a registry in which the id 1 is an enum with the one symbol `PAID` for `orders`, and `HIRED` for `staff`.
+async fn with_two_contexts(broker: &Broker) -> (Registry, SchemaCache) {
+    let registry = Registry::local(broker.address(), &[]).await.unwrap();
+    for (subject, symbol) in [("orders", "PAID"), (":.hr:staff", "HIRED"), (":.hr:guests", "HIRED")] {
+        let state = json!({"schema": json!({"type": "enum", "name": "State", "symbols": [symbol]}).to_string()});
+        assert_eq!(call(&registry, &format!("POST /subjects/{subject}-value/versions"), state).await["id"], 1);
+    }
+    let settings = [("schema.registry.url", registry.url()), ("max.retries", "0")];
+    let client = RegistryClient::new(&settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
+    (registry, SchemaCache::new(&host_of_caller().unwrap(), client.unwrap()))
+}
+
+async fn symbol(cache: &SchemaCache, topic: &str, origin: &str) -> Option<String> {
+    let headers = [(&b"__connect.errors.topic"[..], Some(origin.as_bytes()))];
+    let id = PartSchemaId::new(Part::Value, SchemaId::Number(1)).with_headers(headers.into_iter());
+    let known = cache.learn_in(topic, std::slice::from_ref(&id)).await.unwrap();
+    Some(known[&id].as_ref().ok()?.read_text(&[0], 99).unwrap().replace('"', ""))
+}
+
+#[tokio::test]
+async fn dead_letter_has_the_schema_of_its_origin_unless_its_own_subject_has_the_id() {
+    let broker = Broker::start().await;
+    let (_registry, cache) = with_two_contexts(&broker).await;
+    for (topic, origin, right) in [("dead", "staff", "HIRED"), ("dead", "orders", "PAID"), ("orders", "staff", "PAID")]
+    {
+        assert_eq!(symbol(&cache, topic, origin).await.unwrap(), right);
+    }
+}
+
+#[tokio::test]
+async fn id_of_another_topic_serves_in_an_outage_only_within_its_context() {
+    let broker = Broker::start().await;
+    for (known, in_outage) in [("orders", [None, Some("PAID")]), ("staff", [Some("HIRED"), None])] {
+        let (registry, cache) = with_two_contexts(&broker).await;
+        symbol(&cache, known, "").await.unwrap();
+        registry.stop().await;
+        assert_eq!(
+            [symbol(&cache, "guests", "").await.as_deref(), symbol(&cache, "refunds", "").await.as_deref()],
+            in_outage
+        );
+    }
 }

@@ -52,7 +52,7 @@ fn write(topic: &str, value: &impl Encode) -> Result<Vec<u8>, String> {
 }
 
 fn read<T: for<'a> Decode<'a>>(bytes: &[u8]) -> Result<T, String> {
-    T::decode(&Place::value("a"), Some(bytes)).map_err(|error| error.to_string())
+    T::decode(&Place::value("t"), Some(bytes)).map_err(|error| error.to_string())
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,7 +6,7 @@ use ottla_connector::convert::{ConvertError, Converter, EXACT_TYPES, LookupError
 use ottla_connector::data::Data;
 use ottla_host::Host;
 use ottla_schema::Format;
-use ottla_schema::client::{ClientError, RegistryClient, SchemaId, Wanted, id_header};
+use ottla_schema::client::{ClientError, Fetched, PartSchemaId, RegistryClient, SchemaId, Wanted, id_header};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ pub(super) struct Frames {
     part: Part,
     converters: Vec<Box<dyn Converter>>,
     /// How each id is read, or why it cannot be.
-    ids: BTreeMap<SchemaId, Result<Known, String>>,
+    ids: BTreeMap<PartSchemaId, Result<Known, String>>,
     /// Present if a mirror fills the topic.
     late: Option<LateSchemas>,
 }
@@ -75,17 +75,15 @@ impl Frames {
     }
 
     /// Returns the id that a record names, and its payload.
-    fn split<'b>(&self, record: &Input<'_>, mut bytes: &'b [u8]) -> Result<(SchemaId, &'b [u8]), Refusal> {
-        let headers = record.headers.iter().flat_map(|headers| headers.iter());
-        let named = headers
-            .filter(|header| header.key == id_header(self.part).as_bytes())
-            .last()
-            .and_then(|header| header.value);
+    fn split<'b>(&self, record: &Input<'_>, mut bytes: &'b [u8]) -> Result<(PartSchemaId, &'b [u8]), Refusal> {
+        let headers = || record.headers.iter().flat_map(|all| all.iter()).map(|header| (header.key, header.value));
+        let named = headers().filter(|(name, _)| *name == id_header(self.part).as_bytes()).last().and_then(|it| it.1);
         let id = match named {
             Some(mut named) => SchemaId::read(&mut named),
             None => SchemaId::read(&mut bytes),
         };
-        Ok((id.map_err(|error| Refusal::Bad(error.to_string()))?, bytes))
+        let id = id.map_err(|error| Refusal::Bad(error.to_string()))?;
+        Ok((PartSchemaId::new(self.part, id).with_headers(headers()), bytes))
     }
 
     /// Returns whether [`Frames::decode`] has found the schema of a value, even if it has failed afterwards.
@@ -103,7 +101,7 @@ impl Frames {
     pub(super) async fn decode(&mut self, topic: &str, record: &Input<'_>, bytes: &[u8]) -> Result<Data, Refusal> {
         let (id, _) = self.split(record, bytes)?;
         if !self.ids.contains_key(&id) {
-            Box::pin(self.await_schema(topic, record, id)).await?;
+            Box::pin(self.await_schema(topic, record, &id)).await?;
         }
         let converter = &mut self.converters[self.ids[&id].clone().map_err(Refusal::Bad)?.converter];
         loop {
@@ -121,13 +119,13 @@ impl Frames {
     }
 
     /// Looks an id up, and repeats that while a mirror may still bring its schema.
-    async fn await_schema(&mut self, topic: &str, record: &Input<'_>, id: SchemaId) -> Result<(), Refusal> {
+    async fn await_schema(&mut self, topic: &str, record: &Input<'_>, id: &PartSchemaId) -> Result<(), Refusal> {
         self.learn(topic, id).await?;
-        let Some(late) = self.late.as_mut().filter(|_| self.ids[&id].is_err()) else { return Ok(()) };
+        let Some(late) = self.late.as_mut().filter(|_| self.ids[id].is_err()) else { return Ok(()) };
         let patience = late.patience(self.host.clock.wall(), record.timestamp);
         let notices = late.notices.clone();
         let begun = self.host.clock.monotonic();
-        while self.ids[&id].is_err() && self.host.clock.monotonic() < begun + patience {
+        while self.ids[id].is_err() && self.host.clock.monotonic() < begun + patience {
             if self.host.clock.monotonic() >= begun + USUAL_WAIT {
                 notices.send_replace(format!(
                     "the mirror has not copied the schema of offset {} in partition {}, and after {patience:.0?} such records count \
@@ -140,15 +138,15 @@ impl Frames {
             self.learn(topic, id).await?;
         }
         // The next schema gets a wait of its own, also if its records have old timestamps.
-        if let Some(late) = self.late.as_mut().filter(|_| self.ids[&id].is_ok()) {
+        if let Some(late) = self.late.as_mut().filter(|_| self.ids[id].is_ok()) {
             late.last_wait = None;
         }
         Ok(())
     }
 
-    async fn learn(&mut self, topic: &str, id: SchemaId) -> Result<(), Refusal> {
-        let found = match self.client.schema_of_record(&self.host, (topic, self.part), id).await {
-            Ok(schema) => Ok(Known {
+    async fn learn(&mut self, topic: &str, id: &PartSchemaId) -> Result<(), Refusal> {
+        let found = match self.client.fetch_in(&self.host, topic, id).await {
+            Ok(Fetched { schema, .. }) => Ok(Known {
                 converter: FORMATS.iter().position(|format| *format == schema.format()).unwrap_or(0),
                 is_plain_json: schema.format() == Format::Json && !schema.canonical().contains("\"connect."),
             }),
@@ -158,7 +156,7 @@ impl Frames {
         if self.ids.len() >= IDS_MAX {
             self.ids.clear();
         }
-        self.ids.insert(id, found);
+        self.ids.insert(id.clone(), found);
         Ok(())
     }
 

@@ -109,7 +109,7 @@ async fn part(
         Format::Json => {
             return checked_json(bytes).map(str::to_owned).map_err(|error| RestError::new(SERIALIZATION, error));
         }
-        Format::Registered(_) => service.schemas.reader((record.topic, part), &mut bytes).await?,
+        Format::Registered(_) => service.schemas.reader(record, part, &mut bytes).await?,
     };
     if let Ok(text) = codec.read_text(bytes, SMALL_BYTES_MAX) {
         return Ok(text);

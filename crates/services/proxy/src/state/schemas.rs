@@ -2,9 +2,11 @@
 
 use super::OutgoingHeaders;
 use crate::error::{BAD_SCHEMA, RestError, SERIALIZATION};
+use ottla_client::Record;
 use ottla_client::data::Part;
 use ottla_schema::client::{
-    CacheError, Naming, RULES_DISABLED, SchemaCache, SchemaId, SubjectVersion, Wanted, id_header, write_id,
+    CacheError, Naming, PartSchemaId, RULES_DISABLED, SchemaCache, SchemaId, SubjectVersion, Wanted, id_header,
+    write_id,
 };
 use ottla_schema::value::Codec;
 use ottla_search::writing::TopicStyle;
@@ -38,9 +40,16 @@ impl Schemas {
     }
 
     /// Takes the schema id from the start of a key or a value, and returns its schema.
-    pub(crate) async fn reader(&self, place: (&str, Part), bytes: &mut &[u8]) -> Result<Arc<Codec>, RestError> {
+    pub(crate) async fn reader(
+        &self,
+        record: &Record<'_>,
+        part: Part,
+        bytes: &mut &[u8],
+    ) -> Result<Arc<Codec>, RestError> {
         let id = SchemaId::read(bytes).map_err(|error| RestError::new(SERIALIZATION, error))?;
-        Ok(self.cache()?.reader_in(place, id).await?)
+        let id =
+            PartSchemaId::new(part, id).with_headers(record.headers.iter().map(|header| (header.key, header.value)));
+        Ok(self.cache()?.reader_in(record.topic, &id).await?)
     }
 
     fn cache(&self) -> Result<&SchemaCache, RestError> {

@@ -145,8 +145,8 @@ impl<'d> Decoder<'d> {
         }
         let (id, framed) = self.payload(record, part)?;
         let (payload, bytes) = framed.ok()?;
-        let id = PartSchemaId::new(part, id);
-        let codec = self.schema(id).ok()?;
+        let id = record.schema_id(part, id);
+        let codec = self.schema(&id).ok()?;
         let fingerprint = Some(self.fingerprints.lock().entry(id).or_insert_with(|| fingerprint(codec)).clone());
         Some(RecordType { fingerprint, ..payload.record_type(codec, bytes) })
     }
@@ -263,17 +263,17 @@ impl<'d> Decoder<'d> {
         }
         let unknown = || "that schema does not have its message".to_owned();
         let payload = self
-            .schema(PartSchemaId::new(part, id))
+            .schema(&record.schema_id(part, id))
             .and_then(|codec| Payload::of(codec, &mut frame).ok_or_else(unknown));
         Some((id, payload.map(|payload| (payload, if header.is_some() { bytes } else { frame }))))
     }
 
-    fn schema(&self, id: PartSchemaId) -> Result<&'d Codec, String> {
+    fn schema(&self, id: &PartSchemaId) -> Result<&'d Codec, String> {
         let schemas = self.schemas.ok_or(NO_REGISTRY)?;
-        let Some(known) = schemas.get(&id) else {
+        let Some(known) = schemas.get(id) else {
             let mut missing = self.missing.borrow_mut();
-            if missing.len() < MISSING_MAX && !missing.contains(&id) {
-                missing.push(id);
+            if missing.len() < MISSING_MAX && !missing.contains(id) {
+                missing.push(id.clone());
             }
             return Err("these records name too many schemas".to_owned());
         };

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use ottla_client::Record;
 use ottla_client::data::Part;
 use ottla_messages::json::quoted;
-use ottla_schema::client::id_header;
+use ottla_schema::client::{PartSchemaId, SchemaId, id_header};
 use ottla_wire::batch::{Header, Headers};
 use std::fmt::Write;
 
@@ -98,6 +98,11 @@ impl<'a> RawRecord<'a> {
     /// Returns the header in which newer serializers name the schema.
     pub(crate) fn schema_header(&self, part: Part) -> Option<&'a [u8]> {
         self.headers().filter(|header| header.key == id_header(part).as_bytes()).last()?.value
+    }
+
+    /// Returns the key under which the schema with an id is cached for this record.
+    pub(crate) fn schema_id(&self, part: Part, id: SchemaId) -> PartSchemaId {
+        PartSchemaId::new(part, id).with_headers(self.headers().map(|header| (header.key, header.value)))
     }
 }
 

@@ -120,7 +120,7 @@ impl<'a> Inspection<'a> {
         let encoding = match exported.schema_id() {
             Some(id) => {
                 let codec =
-                    self.pass.decoder.schemas?.get(&PartSchemaId::new(part, SchemaId::Number(id)))?.clone().ok()?;
+                    self.pass.decoder.schemas?.get(&self.record.schema_id(part, SchemaId::Number(id)))?.clone().ok()?;
                 Encoding::Schema(ChosenSchema::new(Some(id), codec))
             }
             None => Encoding::Plain(Format::Detect),

@@ -19,6 +19,6 @@ pub(crate) use encoding::{PartEncoding, PartLayout, ProtobufNulls, RecordFormat,
 pub(crate) use envelope::columns_of_envelopes;
 pub(crate) use inference::{infer_json, unsampled_parts, widened_columns, with_texts_for_unsampled};
 pub(crate) use json::{has_unknown_field, is_read_as_text, read_json};
-pub(crate) use reader::{PartReader, id_header};
+pub(crate) use reader::{PartReader, SchemaHeaders, id_header};
 pub(crate) use registry::{CodecError, MemorySchemas, RemoteSchemas, SchemaStore, subject};
 pub(crate) use writer::PartWriter;

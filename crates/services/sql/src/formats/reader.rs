@@ -13,7 +13,7 @@ use ottla_client::data::Part;
 use ottla_connector::convert::payload::PayloadReader;
 use ottla_connector::data::json::in_field;
 use ottla_connector::{Data, Value};
-use ottla_schema::client::SchemaId;
+use ottla_schema::client::{PartSchemaId, SchemaId};
 use serde::de::IgnoredAny;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -30,6 +30,15 @@ pub(crate) fn id_header(part: Part) -> &'static str {
     }
 }
 
+/// What the headers of a record say about the schema of its key or value.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct SchemaHeaders<'a> {
+    /// The value of [`id_header`].
+    pub(crate) prefix: Option<&'a [u8]>,
+    /// The topic from which a dead letter came.
+    pub(crate) origin: Option<&'a [u8]>,
+}
+
 pub(crate) struct PartReader {
     topic: String,
     part: Part,
@@ -42,7 +51,7 @@ pub(crate) struct PartReader {
     has_only_ms: bool,
     schemas: Arc<dyn SchemaStore>,
     /// The key is None for a format whose records name no schema.
-    known: BTreeMap<Option<SchemaId>, Box<dyn PayloadReader>>,
+    known: BTreeMap<Option<PartSchemaId>, Box<dyn PayloadReader>>,
     envelopes: EnvelopeReader,
     objects: ObjectReader,
     /// That of the last record's schema.
@@ -82,8 +91,8 @@ impl PartReader {
         }
     }
 
-    /// Returns the wanted columns, or None if the bytes stand for null. `prefix` is the value of [`id_header`].
-    pub(crate) fn read(&mut self, bytes: &[u8], prefix: Option<&[u8]>) -> Result<Option<Vec<Value>>, CodecError> {
+    /// Returns the wanted columns, or None if the bytes stand for null.
+    pub(crate) fn read(&mut self, bytes: &[u8], headers: SchemaHeaders<'_>) -> Result<Option<Vec<Value>>, CodecError> {
         let whole = match self.layout.encoding.format {
             RecordFormat::None => return Ok(None),
             RecordFormat::Delimited => return Ok(Some(self.read_line(text(bytes)?)?)),
@@ -99,10 +108,10 @@ impl PartReader {
             // The first byte selects the first message of the file.
             RecordFormat::PlainProtobuf => self.read_payload(None, &[&[0], bytes].concat())?,
             RecordFormat::Avro | RecordFormat::Protobuf | RecordFormat::JsonSchema => {
-                let joined = prefix.map(|prefix| [prefix, bytes].concat());
+                let joined = headers.prefix.map(|prefix| [prefix, bytes].concat());
                 let mut bytes = joined.as_deref().unwrap_or(bytes);
                 let id = SchemaId::read(&mut bytes).map_err(|_| bad("it does not begin with the id of a schema"))?;
-                self.read_payload(Some(id), bytes)?
+                self.read_payload(Some(PartSchemaId::new(self.part, id).with_origin(headers.origin)), bytes)?
             }
         };
         Ok(match whole {
@@ -139,30 +148,31 @@ impl PartReader {
     }
 
     /// Returns None if the registry has deleted the schema. Records are then read by the names of their fields alone.
-    fn reader_schema(&self, id: SchemaId) -> Result<Option<ReaderSchema>, CodecError> {
-        match self.schemas.by_id((&self.topic, self.part), id) {
+    fn reader_schema(&self, id: PartSchemaId) -> Result<Option<ReaderSchema>, CodecError> {
+        match self.schemas.of_record(&self.topic, id) {
             Ok(ottla_schema::Schema::Avro(avro)) => Ok(Some(ReaderSchema { avro, hidden: self.hidden.clone() })),
             Ok(_) | Err(CodecError::Bad(_)) => Ok(None),
             Err(outage @ CodecError::Unavailable(_)) => Err(outage),
         }
     }
 
-    fn read_payload(&mut self, id: Option<SchemaId>, bytes: &[u8]) -> Result<Value, CodecError> {
+    fn read_payload(&mut self, id: Option<PartSchemaId>, bytes: &[u8]) -> Result<Value, CodecError> {
         if !self.known.contains_key(&id) {
-            let schema = id.map_or_else(
-                || parsed(&self.layout.definition()?),
-                |id| self.schemas.by_id((&self.topic, self.part), id),
-            )?;
+            let schema = id
+                .clone()
+                .map_or_else(|| parsed(&self.layout.definition()?), |id| self.schemas.of_record(&self.topic, id))?;
             if self.known.len() == SCHEMAS_MAX {
                 self.known.clear();
             }
-            self.known.insert(id, self.layout.encoding.reading_format()?.reader(schema)?);
+            self.known.insert(id.clone(), self.layout.encoding.reading_format()?.reader(schema)?);
         }
         let Data { schema, mut value } = self.known.get_mut(&id).expect("the reader is known now").decode(bytes)?;
         let PartEncoding { format, schema_id, is_wrapped, .. } = self.layout.encoding;
-        let own_id = schema_id.map(SchemaId::Number).filter(|own| format == RecordFormat::Avro && Some(*own) != id);
-        if let Some(own_id) = own_id.filter(|_| self.newest.get().is_none()) {
-            _ = self.newest.set(self.reader_schema(own_id)?);
+        let is_other = |own: &SchemaId| id.as_ref().is_some_and(|named| named.id != *own);
+        let own_id = schema_id.map(SchemaId::Number).filter(|own| format == RecordFormat::Avro && is_other(own));
+        if let Some((own_id, mut named)) = own_id.filter(|_| self.newest.get().is_none()).zip(id) {
+            named.id = own_id;
+            _ = self.newest.set(self.reader_schema(named)?);
         }
         let newest = self.newest.get().and_then(Option::as_ref).filter(|_| own_id.is_some());
         // A timestamp of Protobuf is a message. Unlike one of Avro, it has no integer that a column could ask for.

@@ -5,7 +5,7 @@ use ottla_client::data::Part;
 use ottla_connector::data::BadRecord;
 use ottla_host::Host;
 use ottla_net::http::{Failover, Method, Response, StatusCode, escape, request};
-use ottla_schema::client::{ClientError, Definition, RegistryClient, SchemaId, Wanted, WriteContract};
+use ottla_schema::client::{ClientError, Definition, PartSchemaId, RegistryClient, SchemaId, Wanted, WriteContract};
 use ottla_schema::{Import, Schema};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -42,7 +42,12 @@ impl From<CodecError> for SqlError {
 /// All calls block their thread.
 pub(crate) trait SchemaStore: Send + Sync {
     /// Returns the schema that an id names in a part of a topic's records. Each schema context has its own ids.
-    fn by_id(&self, at: (&str, Part), id: SchemaId) -> Result<Schema, CodecError>;
+    fn of_record(&self, topic: &str, id: PartSchemaId) -> Result<Schema, CodecError>;
+
+    /// Like [`Self::of_record`], for a record that is no dead letter.
+    fn by_id(&self, (topic, part): (&str, Part), id: SchemaId) -> Result<Schema, CodecError> {
+        self.of_record(topic, PartSchemaId::new(part, id))
+    }
 
     /// Returns the id of the newest schema for a part of a topic's records.
     fn latest(&self, topic: &str, part: Part) -> Result<Option<i32>, CodecError>;
@@ -90,9 +95,9 @@ impl RemoteSchemas {
 }
 
 impl SchemaStore for RemoteSchemas {
-    fn by_id(&self, (topic, part): (&str, Part), id: SchemaId) -> Result<Schema, CodecError> {
+    fn of_record(&self, topic: &str, id: PartSchemaId) -> Result<Schema, CodecError> {
         let topic = topic.to_owned();
-        self.wait(|client, host| async move { client.schema_of_record(&host, (&topic, part), id).await })
+        self.wait(|client, host| async move { Ok(client.fetch_in(&host, &topic, &id).await?.schema) })
     }
 
     fn latest(&self, topic: &str, part: Part) -> Result<Option<i32>, CodecError> {
@@ -115,7 +120,7 @@ impl SchemaStore for RemoteSchemas {
     fn contract(&self, (topic, part): (&str, Part), id: i32) -> Result<WriteContract, CodecError> {
         let topic = topic.to_owned();
         self.wait(|client, host| async move {
-            Ok(client.fetch_in(&host, (&topic, part), SchemaId::Number(id)).await?.contract)
+            Ok(client.fetch_in(&host, &topic, &PartSchemaId::new(part, SchemaId::Number(id))).await?.contract)
         })
     }
 
@@ -155,9 +160,9 @@ impl MemorySchemas {
 }
 
 impl SchemaStore for MemorySchemas {
-    fn by_id(&self, _at: (&str, Part), id: SchemaId) -> Result<Schema, CodecError> {
+    fn of_record(&self, _topic: &str, named: PartSchemaId) -> Result<Schema, CodecError> {
         let all = self.0.lock();
-        let known = if let SchemaId::Number(number) = id { all.by_id.get(&number) } else { None };
+        let known = if let SchemaId::Number(number) = named.id { all.by_id.get(&number) } else { None };
         parsed(known.ok_or_else(|| BadRecord("a test has no registry, so it knows no schema with this id".to_owned()))?)
     }
 

@@ -17,7 +17,7 @@ use ottla_client::Wait;
 use ottla_client::admin::TopicDescription;
 use ottla_client::data::Part;
 use ottla_connector::Value;
-use ottla_schema::client::{SchemaId, read_message_path};
+use ottla_schema::client::{SchemaId, origin_header, read_message_path};
 use ottla_search::Cursor;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,6 +31,14 @@ const SAMPLE_BYTES_MAX: usize = 8 << 20;
 struct SampledRecord {
     key: Option<Vec<u8>>,
     value: Option<Vec<u8>>,
+    /// The topic from which a dead letter came.
+    origin: Option<String>,
+}
+
+impl SampledRecord {
+    fn part(&self, part: Part) -> Option<&[u8]> {
+        if part == Part::Key { self.key.as_deref() } else { self.value.as_deref() }
+    }
 }
 
 impl ClusterTopics {
@@ -50,7 +58,10 @@ impl ClusterTopics {
                 };
                 bytes += record.value.map_or(0, <[u8]>::len);
                 let (key, value) = (framed(Part::Key, record.key), framed(Part::Value, record.value));
-                samples.push(SampledRecord { key, value });
+                let origin = origin_header(record.headers.iter().map(|header| (header.key, header.value)));
+                let origin =
+                    origin.and_then(|(_, topic)| String::from_utf8(topic?.to_vec()).ok().filter(|it| !it.is_empty()));
+                samples.push(SampledRecord { key, value, origin });
                 if bytes < SAMPLE_BYTES_MAX / 2 && samples.len() < limit {
                     ControlFlow::Continue(())
                 } else {
@@ -68,7 +79,7 @@ impl ClusterTopics {
         if values.is_empty() {
             return Ok(BTreeSet::new());
         }
-        let registered = self.registered(topic, Part::Value, &values)?.map(|layout| layout.columns);
+        let registered = self.registered(topic, Part::Value, &samples)?.map(|layout| layout.columns);
         let columns = registered.or_else(|| columns_of_envelopes(&values)).into_iter().flatten();
         let objects: Vec<Json> = values.into_iter().filter_map(json_object).collect();
         let keys = objects.iter().filter_map(Json::as_object).flat_map(|object| object.keys().cloned());
@@ -76,15 +87,18 @@ impl ClusterTopics {
     }
 
     /// Returns the layout of a part that has a schema: the latest of its subject, or else the one that a sample names.
-    fn registered(&self, topic: &str, part: Part, samples: &[&[u8]]) -> Checked<Option<PartLayout>> {
-        let named = samples.iter().find_map(|bytes| SchemaId::read(&mut &**bytes).ok());
+    fn registered(&self, topic: &str, part: Part, records: &[SampledRecord]) -> Checked<Option<PartLayout>> {
+        let samples = Vec::from_iter(records.iter().filter_map(|record| record.part(part)));
+        let named =
+            records.iter().find_map(|it| Some((SchemaId::read(&mut it.part(part)?).ok()?, it.origin.as_deref())));
         if named.is_none() && !samples.is_empty() {
             return Ok(None);
         }
-        let of_record = named.and_then(|id| if let SchemaId::Number(id @ 1..) = id { Some(id) } else { None });
-        let Some(id) = self.schemas.latest(topic, part)?.or(of_record.filter(|_| part == Part::Value)) else {
-            return Ok(None);
-        };
+        let of_record = named.and_then(|(id, _)| if let SchemaId::Number(id @ 1..) = id { Some(id) } else { None });
+        let latest = self.schemas.latest(topic, part)?;
+        let Some(id) = latest.or(of_record.filter(|_| part == Part::Value)) else { return Ok(None) };
+        // Without a subject of its own, a dead letter has an id of its origin's schema context.
+        let topic = named.and_then(|(_, origin)| origin).filter(|_| latest.is_none()).unwrap_or(topic);
         let language = match self.schemas.by_id((topic, part), SchemaId::Number(id)) {
             Err(CodecError::Bad(_)) => return Ok(None),
             schema => schema?.format(),
@@ -95,7 +109,7 @@ impl ClusterTopics {
         let mut layout = PartLayout { encoding, columns: Vec::new() };
         layout.infer(topic, part, &*self.schemas)?;
         if format == RecordFormat::Protobuf && layout.encoding.is_wrapped {
-            self.follow_messages(topic, &mut layout, samples)?;
+            self.follow_messages(topic, &mut layout, &samples)?;
         }
         Ok(Some(layout).filter(|layout| layout.misfit(part).is_none()))
     }
@@ -259,7 +273,7 @@ impl TopicCatalog for ClusterTopics {
                 encoding: PartEncoding::of(RecordFormat::ConnectJson),
             })
         };
-        let value = match self.registered(&topic.name, Part::Value, &values)?.or_else(enveloped) {
+        let value = match self.registered(&topic.name, Part::Value, &samples)?.or_else(enveloped) {
             Some(layout) => layout,
             None if purpose == Purpose::Bare => {
                 self.unsampled.borrow_mut().extend(values.is_empty().then(|| topic.name.clone()));
@@ -271,8 +285,11 @@ impl TopicCatalog for ClusterTopics {
                 )));
             }
         };
-        let key =
-            if keys.is_empty() && !samples.is_empty() { None } else { self.registered(&topic.name, Part::Key, &keys)? };
+        let key = if keys.is_empty() && !samples.is_empty() {
+            None
+        } else {
+            self.registered(&topic.name, Part::Key, &samples)?
+        };
         let mut relation = Relation {
             name: topic.name.clone(),
             kind: RelationKind::Stream,

@@ -1,7 +1,7 @@
 //! The keys of a table in the one form by which they are looked up, and the response that says where their records are.
 
 use crate::catalog::{KeyWindow, Relation};
-use crate::formats::{MemorySchemas, PartReader, PartWriter, RecordFormat, SchemaStore};
+use crate::formats::{MemorySchemas, PartReader, PartWriter, RecordFormat, SchemaHeaders, SchemaStore};
 use crate::syntax::tree::RelationKind;
 use crate::types::SqlType;
 use ottla_client::data::Part;
@@ -66,7 +66,7 @@ impl TableKeys {
     pub(crate) fn append(&mut self, key: &[u8], out: &mut Vec<u8>) -> Option<()> {
         match &mut self.reader {
             None => out.extend(key),
-            Some(reader) => out.extend(self.writer.write(&reader.read(key, None).ok()??).ok()??),
+            Some(reader) => out.extend(self.writer.write(&reader.read(key, SchemaHeaders::default()).ok()??).ok()??),
         }
         Some(())
     }

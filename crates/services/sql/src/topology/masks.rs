@@ -2,7 +2,7 @@
 //! delimiter splits it, would tell about it.
 
 use crate::catalog::Relation;
-use crate::formats::{CodecError, PartReader, RecordFormat, SchemaStore};
+use crate::formats::{CodecError, PartReader, RecordFormat, SchemaHeaders, SchemaStore};
 use crate::types::SqlType;
 use ottla_client::data::Part;
 use ottla_connector::Value;
@@ -59,8 +59,8 @@ impl MaskedReader {
     }
 
     /// Like [`PartReader::read`].
-    pub(super) fn read(&mut self, bytes: &[u8], prefix: Option<&[u8]>) -> Result<Option<Vec<Value>>, CodecError> {
-        let mut values = self.reader.as_mut().map_or(Ok(Some(Vec::new())), |reader| reader.read(bytes, prefix))?;
+    pub(super) fn read(&mut self, bytes: &[u8], headers: SchemaHeaders<'_>) -> Result<Option<Vec<Value>>, CodecError> {
+        let mut values = self.reader.as_mut().map_or(Ok(Some(Vec::new())), |reader| reader.read(bytes, headers))?;
         if let (Some(values), Some(columns)) = (&mut values, &self.concealed) {
             values.resize(columns.len(), Value::Null);
             put_placeholders(columns, values);

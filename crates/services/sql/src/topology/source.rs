@@ -3,13 +3,14 @@
 use super::masks::MaskedReader;
 use super::row::SqlRow;
 use crate::catalog::{KeyWindow, Relation};
-use crate::formats::{CodecError, SchemaStore, id_header};
+use crate::formats::{CodecError, SchemaHeaders, SchemaStore, id_header};
 use crate::functions::{TimePattern, map_of};
 use crate::plan::{PlannedSource, SourceField};
 use crate::types::{Computed, bad};
 use jiff::tz::TimeZone;
 use ottla_client::data::Part;
 use ottla_connector::Value;
+use ottla_schema::client::origin_header;
 use ottla_search::display::{MASKED, Mask};
 use ottla_streams::{Headers, Record};
 use std::ops::Deref;
@@ -79,10 +80,14 @@ impl RecordReader {
         &mut self,
         record: Record<'_, Option<B>, Option<B>>,
     ) -> Result<SourceRow, CodecError> {
-        let prefix = |part| record.headers.last(id_header(part)).and_then(|header| header.value.as_deref());
+        let origin = origin_header(record.headers.iter().map(|it| (it.name.as_bytes(), it.value.as_deref())));
+        let headers = |part| SchemaHeaders {
+            prefix: record.headers.last(id_header(part)).and_then(|header| header.value.as_deref()),
+            origin: origin.and_then(|(_, topic)| topic),
+        };
         let raw_key = record.key.as_deref();
         let key = match raw_key.filter(|_| self.source.needs_key) {
-            Some(bytes) => self.read_key(bytes, prefix(Part::Key)).map_err(|error| unreadable(Part::Key, error))?,
+            Some(bytes) => self.read_key(bytes, headers(Part::Key)).map_err(|error| unreadable(Part::Key, error))?,
             None => SqlRow::Null,
         };
         // The raw value is within reach also where it fits no column.
@@ -90,7 +95,7 @@ impl RecordReader {
         let values = record
             .value
             .as_deref()
-            .map(|bytes| if is_raw { Ok(Some(Vec::new())) } else { self.values.read(bytes, prefix(Part::Value)) })
+            .map(|bytes| if is_raw { Ok(Some(Vec::new())) } else { self.values.read(bytes, headers(Part::Value)) })
             .transpose();
         let values = values.map_err(|error| unreadable(Part::Value, error))?.flatten();
         let Some(values) = values.or_else(|| self.source.has_tombstone_rows.then(Vec::new)) else {
@@ -117,7 +122,7 @@ impl RecordReader {
         Ok(SourceRow { row: SqlRow::Values(self.source.fields.iter().map(field).collect()), key, timestamp })
     }
 
-    fn read_key(&mut self, mut bytes: &[u8], prefix: Option<&[u8]>) -> Result<SqlRow, CodecError> {
+    fn read_key(&mut self, mut bytes: &[u8], headers: SchemaHeaders<'_>) -> Result<SqlRow, CodecError> {
         let mut last_time = || {
             let (rest, time) = bytes.split_last_chunk().ok_or_else(|| bad("it is too short for its window"))?;
             bytes = rest;
@@ -131,7 +136,7 @@ impl RecordReader {
             Some(KeyWindow::Session) => Some([last_time()?, last_time()?]),
         };
         let has_columns = !self.source.relation.key.columns.is_empty();
-        let mut values = has_columns.then(|| self.keys.read(bytes, prefix)).transpose()?.flatten().unwrap_or_default();
+        let mut values = has_columns.then(|| self.keys.read(bytes, headers)).transpose()?.flatten().unwrap_or_default();
         if let Some(bounds) = bounds {
             values.resize(self.source.relation.key.columns.len(), Value::Null);
             values.extend(bounds.map(Value::Int64));

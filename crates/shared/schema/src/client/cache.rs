@@ -3,6 +3,7 @@
 use super::connection::ClientError;
 use super::contract::WriteContract;
 use super::naming::Naming;
+use super::record_id::PartSchemaId;
 use super::schemas::{Fetched, RegistryClient, Wanted};
 use crate::frame::SchemaId;
 use crate::value::Codec;
@@ -27,25 +28,6 @@ const LEARN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The schemas that the records of one topic have named, or why one cannot be had.
 pub type TopicSchemas = BTreeMap<PartSchemaId, Result<Arc<Codec>, CacheError>>;
-
-/// An id within a topic. The subjects of keys and of values may be in different schema contexts, each with its own ids.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct PartSchemaId {
-    is_of_key: bool,
-    pub(super) id: SchemaId,
-}
-
-impl PartSchemaId {
-    /// Returns the id as a key or a value names it.
-    #[must_use]
-    pub fn new(part: Part, id: SchemaId) -> PartSchemaId {
-        PartSchemaId { is_of_key: part == Part::Key, id }
-    }
-
-    fn part(self) -> Part {
-        if self.is_of_key { Part::Key } else { Part::Value }
-    }
-}
 
 /// A registry's client, with the schemas that it has fetched.
 pub struct SchemaCache {
@@ -105,16 +87,15 @@ impl SchemaCache {
     }
 
     /// Returns the schema that a record names. It is requested again after a failure.
-    pub async fn reader_in(&self, (topic, part): (&str, Part), id: SchemaId) -> Result<Arc<Codec>, CacheError> {
-        let key = PartSchemaId::new(part, id);
-        if let Some(Ok(codec)) = self.kept.lock().readers.get(topic).and_then(|known| known.get(&key)) {
+    pub async fn reader_in(&self, topic: &str, named: &PartSchemaId) -> Result<Arc<Codec>, CacheError> {
+        if let Some(Ok(codec)) = self.kept.lock().readers.get(topic).and_then(|known| known.get(named)) {
             return Ok(codec.clone());
         }
-        let fetched = Box::pin(self.client.fetch_in(&self.host, (topic, part), id)).await?;
+        let fetched = Box::pin(self.client.fetch_in(&self.host, topic, named)).await?;
         let codec = Arc::new(Codec::new(fetched.schema)?);
         let mut kept = self.kept.lock();
         kept.make_room(topic, fetched.memory + TOPIC_BYTES);
-        kept.insert(topic, key, Ok(codec.clone()));
+        kept.insert(topic, named.clone(), Ok(codec.clone()));
         Ok(codec)
     }
 
@@ -168,18 +149,19 @@ impl SchemaCache {
             return None;
         }
         for id in ids {
-            if let Err(failure) = self.reader_in_time(topic, *id).await {
-                self.kept.lock().insert(topic, *id, Err(failure));
+            if let Err(failure) = self.reader_in_time(topic, id).await {
+                self.kept.lock().insert(topic, id.clone(), Err(failure));
             }
         }
         Some(self.kept.lock().of_topic(topic))
     }
 
-    async fn reader_in_time(&self, topic: &str, named: PartSchemaId) -> Result<Arc<Codec>, CacheError> {
-        if let Some(outage) = &self.kept.lock().outage {
-            return Err(outage.clone().into());
+    async fn reader_in_time(&self, topic: &str, named: &PartSchemaId) -> Result<Arc<Codec>, CacheError> {
+        let outage = self.kept.lock().outage.clone();
+        if let Some(outage) = outage.filter(|_| self.client.found_before(topic, named).is_none()) {
+            return Err(outage.into());
         }
-        let outage = match self.host.within(LEARN_TIMEOUT, self.reader_in((topic, named.part()), named.id)).await {
+        let outage = match self.host.within(LEARN_TIMEOUT, self.reader_in(topic, named)).await {
             Some(Err(CacheError::Registry(outage @ ClientError::Unavailable(_)))) => outage,
             Some(result) => return result,
             None => ClientError::Unavailable("it does not respond".to_owned()),
@@ -191,14 +173,14 @@ impl SchemaCache {
     /// Returns the name of the wanted schema if it is at hand or `naming` needs it. A text is validated here.
     async fn record_name(
         &self,
-        at: (&str, Part),
+        (topic, part): (&str, Part),
         naming: &Naming,
         wanted: &Wanted,
     ) -> Result<Option<String>, CacheError> {
         Ok(match (wanted, naming) {
             (Wanted::Text(format, text), _) => Codec::new(Schema::parse(*format, text, &[])?)?.record_name(),
             (Wanted::Id(id), Naming::ByRecord | Naming::ByTopicAndRecord) => {
-                self.reader_in(at, SchemaId::Number(*id)).await?.record_name()
+                self.reader_in(topic, &PartSchemaId::new(part, SchemaId::Number(*id))).await?.record_name()
             }
             (Wanted::Id(_) | Wanted::Number(_) | Wanted::Latest, _) => None,
         })

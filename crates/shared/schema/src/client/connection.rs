@@ -4,7 +4,7 @@ use super::settings::ClientSettings;
 use ottla_host::Host;
 use ottla_host::setting::Fault;
 use ottla_net::http::header::{ACCEPT, CONTENT_TYPE, HeaderValue};
-use ottla_net::http::{Failover, Method, Nodes, Response, basic, request, unescape};
+use ottla_net::http::{Failover, Method, Nodes, Response, StatusCode, basic, request, unescape};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
@@ -74,6 +74,20 @@ impl Connection {
             }
             host.sleep(self.retry_wait).await;
         }
+    }
+
+    /// Requests a list of names once. It is empty if the registry lacks the route or the object, or hides it from this login.
+    pub(super) async fn list(&self, host: &Host, target: &str) -> Result<Vec<String>, ClientError> {
+        let Some(mut request) = request(Method::GET, target, String::new()) else { return Ok(Vec::new()) };
+        request.headers_mut().insert(ACCEPT, JSON);
+        let read = |_: &str, response: &Response| match response.status() {
+            status if status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED => {
+                Err(format!("status {status}"))
+            }
+            _ => Ok(serde_json::from_slice(response.body()).unwrap_or_default()),
+        };
+        let listed = self.nodes.call(host, &request, Failover::Always(self.timeout), read).await;
+        listed.map_err(|error| ClientError::Unavailable(error.to_string()))
     }
 }
 

@@ -4,8 +4,10 @@
 
 mod cache;
 mod connection;
+mod contexts;
 mod contract;
 mod naming;
+mod record_id;
 mod schemas;
 mod settings;
 #[doc(hidden)]
@@ -15,12 +17,14 @@ mod without_topic;
 
 pub use crate::frame::{FrameError, SchemaId, id_header, read_message_path, write_id, write_message_path};
 #[doc(hidden)]
-pub use cache::{CACHE_BYTES_MAX, CacheError, PartSchemaId, SchemaCache, SubjectVersion, TopicSchemas, is_cache_full};
+pub use cache::{CACHE_BYTES_MAX, CacheError, SchemaCache, SubjectVersion, TopicSchemas, is_cache_full};
 pub use connection::ClientError;
 #[doc(hidden)]
 pub use contract::{RULES_DISABLED, UnrunRules, WriteContract};
 #[doc(hidden)]
 pub use naming::Naming;
+#[doc(hidden)]
+pub use record_id::{PartSchemaId, SHARE_GROUP_ORIGIN, origin_header};
 #[doc(hidden)]
 pub use schemas::Fetched;
 pub use schemas::{Definition, Dependency, Registered, RegistryClient, Wanted};

@@ -1,8 +1,10 @@
 //! Finds the schema with which a record is written or read.
 
 use super::connection::{ClientError, Connection};
+use super::contexts::FoundSchemas;
 use super::contract::{WriteContract, refuse_encryption};
 use super::naming::{Naming, split_context};
+use super::record_id::PartSchemaId;
 use super::settings::ClientSettings;
 use super::stored::{self, Reference, Version};
 use crate::frame::SchemaId;
@@ -13,6 +15,7 @@ use ottla_host::BoxFuture;
 use ottla_host::Host;
 use ottla_host::setting::{Fault, Settings};
 use ottla_net::http::{Nodes, escape};
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +31,8 @@ const PART_BYTES: usize = 256;
 pub struct RegistryClient {
     pub(super) connection: Connection,
     pub(super) settings: ClientSettings,
+    /// Lock order: a leaf.
+    pub(super) found: Mutex<FoundSchemas>,
 }
 
 /// The schema of the data that a program writes.
@@ -76,6 +81,16 @@ pub struct Fetched {
     pub memory: usize,
 }
 
+/// The texts of a schema and of all that it imports.
+pub(super) struct SchemaTexts {
+    id: i32,
+    version: i32,
+    format: Format,
+    text: String,
+    imports: Vec<Import>,
+    contract: WriteContract,
+}
+
 /// Names a version of a subject.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Wanted {
@@ -93,7 +108,7 @@ impl RegistryClient {
     /// Makes a client from the settings of Confluent's serializers. It connects only when it is used.
     pub fn new(given: &BTreeMap<String, String>) -> Result<RegistryClient, Fault> {
         let settings = ClientSettings::read(given)?;
-        Ok(RegistryClient { connection: Connection::new(&settings, given)?, settings })
+        Ok(RegistryClient { connection: Connection::new(&settings, given)?, settings, found: Mutex::default() })
     }
 
     /// Returns the schema with an id in the context of the registry's URL. Each schema context has its own ids, so a reader that
@@ -104,17 +119,11 @@ impl RegistryClient {
 
     /// Returns the schema that a key or a value of a topic names. Dropping the future has no effect.
     pub async fn schema_of_record(&self, host: &Host, at: (&str, Part), id: SchemaId) -> Result<Schema, ClientError> {
-        Ok(self.fetch_in(host, at, id).await?.schema)
-    }
-
-    /// Like [`Self::schema_of_record`], for a caller that bounds the memory of the schemas that it keeps.
-    #[doc(hidden)]
-    pub async fn fetch_in(&self, host: &Host, at: (&str, Part), id: SchemaId) -> Result<Fetched, ClientError> {
-        self.parse(host, self.by_id(host, &self.subject_of_topic(at), id).await?).await
+        Ok(self.fetch_in(host, at.0, &PartSchemaId::new(at.1, id)).await?.schema)
     }
 
     /// Returns an empty text without a topic, or if subjects are named after records.
-    fn subject_of_topic(&self, (topic, part): (&str, Part)) -> String {
+    pub(super) fn subject_of_topic(&self, (topic, part): (&str, Part)) -> String {
         Naming::of_class(self.strategy(part))
             .subject(topic, part, None)
             .filter(|_| !topic.is_empty())
@@ -122,7 +131,7 @@ impl RegistryClient {
     }
 
     /// Looks an id up as Confluent's deserializers do: the registry takes the context in which the subject has that id.
-    fn by_id<'a>(
+    pub(super) fn by_id<'a>(
         &'a self,
         host: &'a Host,
         subject: &'a str,
@@ -137,7 +146,7 @@ impl RegistryClient {
                 return self.with_context(host, subject, self.connection.call(host, &target(""), None).await?).await;
             }
             match self.connection.call(host, &target(subject), None).await {
-                // A topic may hold the records of another one, as dead letters are.
+                // A topic may hold the records of another one.
                 Err(ClientError::Refused(_)) if !subject.is_empty() => {
                     self.connection.call(host, &target(split_context(subject).0), None).await
                 }
@@ -362,8 +371,16 @@ impl RegistryClient {
         self.connection.call(host, &target(""), Some(body)).await
     }
 
-    /// Fetches the imports of a schema depth first, each name once, and parses it.
-    fn parse<'a>(&'a self, host: &'a Host, found: Version) -> BoxFuture<'a, Result<Fetched, ClientError>> {
+    async fn parse(&self, host: &Host, found: Version) -> Result<Fetched, ClientError> {
+        self.with_imports(host, found).await?.parse()
+    }
+
+    /// Fetches the imports of a schema depth first, each name once.
+    pub(super) fn with_imports<'a>(
+        &'a self,
+        host: &'a Host,
+        found: Version,
+    ) -> BoxFuture<'a, Result<SchemaTexts, ClientError>> {
         Box::pin(async move {
             let contract = WriteContract::of(&found, self.settings.skips_rules);
             let (mut imports, mut seen) = (Vec::new(), BTreeSet::new());
@@ -389,11 +406,17 @@ impl RegistryClient {
                 }
                 open.push((Some(Import { name, text: inner.text }), subject, inner.references.into_iter()));
             }
-            let schema = Schema::parse(found.schema.format, &found.schema.text, &imports)?;
-            let memory =
-                imports.iter().map(|import| &import.text).chain([&found.schema.text]).map(|text| memory(text)).sum();
-            Ok(Fetched { id: found.id, version: found.number, schema, contract, memory })
+            let stored::Schema { format, text, .. } = found.schema;
+            Ok(SchemaTexts { id: found.id, version: found.number, format, text, imports, contract })
         })
+    }
+}
+
+impl SchemaTexts {
+    pub(super) fn parse(&self) -> Result<Fetched, ClientError> {
+        let schema = Schema::parse(self.format, &self.text, &self.imports)?;
+        let memory = self.imports.iter().map(|import| &import.text).chain([&self.text]).map(|text| memory(text)).sum();
+        Ok(Fetched { id: self.id, version: self.version, schema, contract: self.contract.clone(), memory })
     }
 }
 

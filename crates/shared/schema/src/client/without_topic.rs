@@ -1,7 +1,8 @@
 //! Public lookups for callers that know no topic. They find only the ids of the context in the registry's URL.
 
-use super::cache::{CacheError, PartSchemaId, SchemaCache, TopicSchemas};
+use super::cache::{CacheError, SchemaCache, TopicSchemas};
 use super::connection::ClientError;
+use super::record_id::PartSchemaId;
 use super::schemas::{Fetched, RegistryClient};
 use super::stored;
 use crate::frame::SchemaId;
@@ -20,7 +21,7 @@ impl RegistryClient {
     /// Like [`Self::fetch_in`].
     #[doc(hidden)]
     pub async fn fetch(&self, host: &Host, id: SchemaId) -> Result<Fetched, ClientError> {
-        self.fetch_in(host, (NO_TOPIC, Part::Value), id).await
+        self.fetch_in(host, NO_TOPIC, &PartSchemaId::new(Part::Value, id)).await
     }
 
     /// Like [`Self::stored_in`].
@@ -33,7 +34,7 @@ impl RegistryClient {
 impl SchemaCache {
     /// Like [`Self::reader_in`].
     pub async fn reader(&self, id: SchemaId) -> Result<Arc<Codec>, CacheError> {
-        self.reader_in((NO_TOPIC, Part::Value), id).await
+        self.reader_in(NO_TOPIC, &PartSchemaId::new(Part::Value, id)).await
     }
 
     /// Like [`Self::known_in`].

@@ -27,7 +27,7 @@ struct Shared {
     prepared: RwLock<BTreeMap<(TypeId, Use), BTreeMap<String, Prepared>>>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Use {
     WriteKey,
     WriteValue,

@@ -6,7 +6,9 @@ use crate::data::{Data, Schema};
 use crate::{Properties, host};
 use ottla_client::data::Part;
 use ottla_host::BoxFuture;
-use ottla_schema::client::{ClientError, RULES_DISABLED, RegistryClient, SchemaId, id_header, is_cache_full, write_id};
+use ottla_schema::client::{
+    ClientError, PartSchemaId, RULES_DISABLED, RegistryClient, SchemaId, id_header, is_cache_full, write_id,
+};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -21,7 +23,7 @@ struct RegistryConverter<M: Mapping> {
     writers: BTreeMap<String, Vec<Known<M::Writer>>>,
     /// A reader changes while it decodes, so each task has its own, outside of a shared `SchemaCache`.
     /// By id and then by topic, because each schema context has its own ids.
-    readers: BTreeMap<SchemaId, BTreeMap<String, M::Reader>>,
+    readers: BTreeMap<PartSchemaId, BTreeMap<String, M::Reader>>,
     /// The estimated bytes of `readers`.
     memory: usize,
     missing: Option<Missing>,
@@ -36,7 +38,7 @@ struct Known<Writer> {
 #[derive(Clone)]
 enum Missing {
     Writer { topic: String, schema: Option<Arc<Schema>> },
-    Reader { topic: String, id: SchemaId },
+    Reader { topic: String, id: PartSchemaId },
 }
 
 pub(super) fn make<M: Mapping>(settings: &Properties) -> Result<Box<dyn Converter>, Invalid> {
@@ -75,7 +77,8 @@ impl<M: Mapping> Converter for RegistryConverter<M> {
         let header = from.headers.and_then(|headers| headers.iter().filter(|header| header.key == name).last()?.value);
         let joined = header.map(|prefix| [prefix, bytes].concat());
         let mut bytes = joined.as_deref().unwrap_or(bytes);
-        let id = SchemaId::read(&mut bytes).map_err(bad)?;
+        let headers = from.headers.iter().flat_map(|headers| headers.iter()).map(|header| (header.key, header.value));
+        let id = PartSchemaId::new(self.part, SchemaId::read(&mut bytes).map_err(bad)?).with_headers(headers);
         let Some(reader) = self.readers.get_mut(&id).and_then(|by_topic| by_topic.get_mut(from.topic)) else {
             self.missing = Some(Missing::Reader { topic: from.topic.to_owned(), id });
             return Err(ConvertError::Lookup);
@@ -111,8 +114,8 @@ impl<M: Mapping> RegistryConverter<M> {
         Ok(())
     }
 
-    async fn add_reader(&mut self, topic: String, id: SchemaId) -> Result<(), LookupError> {
-        let fetched = self.client.fetch_in(&host(), (&topic, self.part), id).await?;
+    async fn add_reader(&mut self, topic: String, id: PartSchemaId) -> Result<(), LookupError> {
+        let fetched = self.client.fetch_in(&host(), &topic, &id).await?;
         let reader = self.mapping.reader(fetched.schema).map_err(LookupError::Bad)?;
         let memory = fetched.memory + M::memory(&reader) + topic.len();
         if is_cache_full(self.readers.len(), self.memory, memory) {

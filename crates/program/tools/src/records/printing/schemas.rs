@@ -6,7 +6,7 @@ use crate::connection::Properties;
 use crate::failure::Failure;
 use ottla_client::data::Part;
 use ottla_host::real::Runtime;
-use ottla_schema::client::{CacheError, ClientError, SchemaCache, SchemaId};
+use ottla_schema::client::{CacheError, ClientError, PartSchemaId, SchemaCache, SchemaId};
 use std::cell::Cell;
 
 /// The memory that one decoded value may take.
@@ -47,7 +47,8 @@ impl Schemas {
         let framed = [in_header.unwrap_or_default(), bytes].concat();
         let mut payload = framed.as_slice();
         let id = SchemaId::read(&mut payload).map_err(|error| failed(error.to_string()))?;
-        let codec = self.runtime.block_on(self.cache.reader_in((record.topic, part), id)).map_err(|error| {
+        let named = PartSchemaId::new(part, id).with_headers(record.headers.iter().copied());
+        let codec = self.runtime.block_on(self.cache.reader_in(record.topic, &named)).map_err(|error| {
             self.is_unavailable.set(matches!(error, CacheError::Registry(ClientError::Unavailable(_))));
             failed(error.to_string())
         })?;

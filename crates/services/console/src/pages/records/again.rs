@@ -17,6 +17,7 @@ use ottla_client::admin::Operation;
 use ottla_client::{NewRecord, Receipt};
 use ottla_host::CollectTree;
 use ottla_net::http::{escape, unescape};
+use ottla_schema::client::origin_header;
 use ottla_search::display::{Hit, LINE_BYTES};
 use ottla_search::{Correction, Cursor, Limits, Marks, ORIGINALS_MAX, Original, Searches, Start};
 use std::collections::BTreeSet;
@@ -169,7 +170,7 @@ fn target<'a>(cx: &'a PageContext, searches: &Searches, original: &'a Original) 
         return Err(refused("is a dead letter without a copy of its record. Use ottla share-groups --redrive."));
     }
     match cx.field("to").trim() {
-        "" => letters::origin_header(headers)
+        "" => origin_header(headers.iter().map(|(name, value)| (&name[..], value)))
             .filter(|(name, _)| !searches.mask(cx.name()).hides_header(name))
             .and_then(|(_, topic)| std::str::from_utf8(topic.as_deref()?).ok().filter(|topic| topic.len() < 250))
             .ok_or_else(|| refused("does not name the topic that it came from. Name a topic in the form.")),
