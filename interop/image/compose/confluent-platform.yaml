@@ -39,12 +39,11 @@ services:
       CLASSPATH: /usr/share/java/monitoring-interceptors/monitoring-interceptors.jar
     healthcheck:
       test: test "$$(curl -s -o /dev/null -w %{http_code} localhost:8083/connectors)" = 200
-  # Beyond loopback, the proxy needs brokers with SASL or an identity provider.
   proxy:
     image: ottla:0.1.0
     environment:
       KAFKA_REST_BOOTSTRAP_SERVERS: broker:29092
-      KAFKA_REST_LISTENERS: http://localhost:8082
+      KAFKA_REST_LISTENERS: http://0.0.0.0:8082
     healthcheck:
       test: curl --fail-with-body --url localhost:8082/topics --silent --retry 2
   setup:
@@ -56,6 +55,7 @@ services:
       - -ec
       - |
         cub sr-ready registry 8081 120
+        cub kr-ready proxy 8082 120
         curl -sf registry:8081/subjects/lines-value/versions && exit 1
         curl -fsS -X PUT -H 'Content-Type: application/json' connect:8083/connectors/lines/config \
           -d '{"connector.class": "FileStreamSource", "file": "/etc/group", "topic": "lines"}'

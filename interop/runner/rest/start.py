@@ -39,7 +39,9 @@ def _quick(folder: pathlib.Path) -> None:
 
 def _refusals(folder: pathlib.Path) -> None:
     file, (port, broker) = folder / "kafka-rest.properties", free_ports(2)
-    for line, remedy in ((f"listeners=http://0.0.0.0:{port}", "no way to log in"), ("api.endpoints.blocklist=api.v3.acls.*", "ACLs")):
+    for line, remedy in ((f"listeners=http://0.0.0.0:{port}", "no way to log in"),
+                         (f"listeners=http://0.0.0.0:{port}\nottla.anonymous.enable=true\nottla.console.editors=dana", "no way to log in"),
+                         ("api.endpoints.blocklist=api.v3.acls.*", "ACLs")):
         file.write_text(f"bootstrap.servers=127.0.0.1:{broker}\nschema.registry.url=\nport={port}\n{line}\n")
         done = processes.run([ottla_binary(), "kafka-rest", file])
         assert done.returncode == 1 and remedy in done.stderr, done.stderr

@@ -6,7 +6,7 @@ use super::settings::RestConfig;
 use super::state::Service;
 use ottla_host::{Host, Tasks};
 use ottla_web::confluent::{Listener, tls_setting};
-use ottla_web::login::StoredUsers;
+use ottla_web::login::{LoginRequirement, StoredUsers};
 use ottla_web::{Limits, Port, Ports};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,7 +48,12 @@ impl RestProxy {
         for at in order {
             let Listener { name, origin } = &config.listeners[at];
             let unusable = |error| format!("the REST proxy cannot serve {origin}: {error}");
-            let endpoint = Endpoint::new(service.clone(), service.logins.requirement(origin).map_err(unusable)?);
+            let requirement = if config.options.serves_anonymous && service.logins.is_unrestricted() {
+                LoginRequirement::Nothing
+            } else {
+                service.logins.requirement(origin).map_err(unusable)?
+            };
+            let endpoint = Endpoint::new(service.clone(), requirement);
             let port = Port::open(host, origin, limits, |setting| tls_setting(&config.given, name, setting)).await;
             opened.insert(at, (port.map_err(|error| unusable(error.to_string()))?, endpoint));
         }

@@ -44,6 +44,8 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     pub(crate) idle_max: Duration = Setting::new("consumer.instance.timeout.ms", Kind::Int, "300000").valid(Valid::AtLeast(1)).doc("A consumer instance is closed if it gets no request for this time."),
     pub(crate) instances_max: usize = Setting::new("ottla.consumer.instances.max", Kind::Int, "1000").valid(Valid::AtLeast(0)).doc("Maximum number of consumer instances."),
     pub(crate) connections_max: usize = Setting::new("ottla.connections.max", Kind::Int, "1000").valid(Valid::AtLeast(1)).doc("Maximum number of connections of a listener."),
+    pub(crate) serves_anonymous: bool = Setting::new("ottla.anonymous.enable", Kind::Boolean, "false")
+        .doc("Whether addresses beyond loopback need no login, unless the brokers, editors or an identity provider demand one."),
     pub(crate) has_audit_topic: bool = ottla_web::audit::AUDIT_TOPIC,
     pub(crate) hosts: Vec<String> = ALLOWED_HOSTS,
     pub(crate) origins: Vec<String> = Setting::new("access.control.allow.origin", Kind::List, "").doc("Origins that may make cross-origin requests, or `*`."),

@@ -62,6 +62,7 @@ const BROKER_MARKS: [&str; 8] = [
 /// The starts of variables for Java, the log and the start scripts, after the prefix.
 const NO_SETTINGS: [&str; 6] = ["LOG4J_", "JMX_", "CUB_", "OPTS", "HEAP_OPTS", "JVM_PERFORMANCE_OPTS"];
 
+const ANONYMOUS: &str = "ottla.anonymous.enable";
 const DEBEZIUM_MARK: &str = "CONFIG_STORAGE_TOPIC";
 const JSON: &str = "org.apache.kafka.connect.json.JsonConverter";
 /// The variables of Debezium's image with their settings and defaults. As there, they replace the `CONNECT_*` of these settings.
@@ -185,7 +186,12 @@ fn complete_debezium(sources: &Sources<'_>, Plan { settings, warnings }: &mut Pl
 
 fn complete_proxy(_: &Sources<'_>, Plan { settings, warnings }: &mut Plan) {
     set_default(settings, "listeners", "http://0.0.0.0:8082");
-    warnings.push(
-        "unlike Confluent's proxy, this one demands the login of a Kafka user unless it listens on loopback".to_owned(),
-    );
+    if !settings.contains_key(ANONYMOUS) {
+        settings.insert(ANONYMOUS.to_owned(), "true".to_owned());
+        warnings.push(
+            "as in Confluent's image, the proxy needs no login if the brokers need none. Publish its port only to trusted \
+             networks, or set KAFKA_REST_OTTLA_ANONYMOUS_ENABLE=false"
+                .to_owned(),
+        );
+    }
 }

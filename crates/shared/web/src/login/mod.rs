@@ -98,6 +98,11 @@ impl Logins {
         requirement::requirement(listener, self.brokers.entry, &self.options, self.can_check())
     }
 
+    /// Returns whether the brokers need no login, and no setting says who may get in or make changes.
+    pub fn is_unrestricted(&self) -> bool {
+        self.brokers.entry == Entry::Open && !self.options.restricts()
+    }
+
     /// Returns whether people can be checked without the brokers' SASL.
     fn can_check(&self) -> bool {
         self.stored.as_ref().is_some_and(|users| !users.is_empty()) || self.provider.is_some() || self.link.is_some()

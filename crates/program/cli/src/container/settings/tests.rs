@@ -343,3 +343,12 @@ fn worker_of_debezium_keeps_the_format_that_its_image_would_write() {
     assert_eq!(values, ["Own", "org.apache.kafka.connect.json.JsonConverter", "1"]);
     assert_eq!(plan.warnings.len(), 1);
 }
+
+#[test]
+fn proxy_of_confluent_needs_no_login_unless_a_variable_says_so() {
+    let anonymous = |more: &str| {
+        let plan = of_server(&format!("KAFKA_REST_BOOTSTRAP_SERVERS=a:1{more}")).unwrap();
+        (plan.settings["ottla.anonymous.enable"] == "true", plan.warnings.len())
+    };
+    assert_eq!(["", " KAFKA_REST_OTTLA_ANONYMOUS_ENABLE=false"].map(anonymous), [(true, 1), (false, 0)]);
+}
