@@ -156,6 +156,7 @@ impl Bulks {
         if count == 0 {
             return self.settle(steps, Vec::new(), pending);
         }
+        self.collisions.note_request(pending.records[steps.len() - 1].0 + 1);
         let replied = self.cluster.bulk(lines).await;
         if matches!(replied, Err(CallError::TimedOut(_) | CallError::Broken(_))) {
             self.limit.halve(steps.len());
@@ -210,7 +211,11 @@ impl Bulks {
     }
 
     fn note_collision(&mut self, sent: &Sent<'_>) {
-        if sent.item.outcome(sent.action.verb) == Outcome::Conflict {
+        let outcome = sent.item.outcome(sent.action.verb);
+        if outcome == Outcome::Stored && sent.action.verb != Verb::Delete {
+            self.collisions.note_stored();
+        }
+        if outcome == Outcome::Conflict {
             self.collisions.refused(&self.options, sent);
         } else if sent.action.ids == Ids::Place && sent.item.has_replaced() {
             self.collisions.replaced(&self.options, sent);

@@ -3,7 +3,7 @@
 use super::action::{Action, Verb};
 use super::options::{Ids, Options};
 use super::outcome::Item;
-use ottla_connector::{Record, TopicPartition, Wait, begin_notice};
+use ottla_connector::{Record, TopicPartition, Wait, begin_notice, host, report_skipped};
 
 const REPEATED: &str = "That is harmless if the record is repeated after a crash or a failed request.";
 const RECREATED: &str = "The topic was created again, so its offsets repeat: use a new index";
@@ -15,6 +15,11 @@ pub(super) struct Collisions {
     is_recreated: bool,
     /// Shows the first collision with that topic in the status.
     shown: Option<Wait>,
+    /// When the writer was opened, in ms since 1970. None once it has stored a record, which no earlier writer has sent.
+    opened_ms: Option<i64>,
+    /// The offset behind the records of its earlier requests, and behind those of its latest request.
+    repeated_end: i64,
+    sent_end: i64,
 }
 
 /// A record that was sent, with its result.
@@ -27,12 +32,32 @@ pub(super) struct Sent<'a> {
 
 impl Collisions {
     pub(super) fn new(place: TopicPartition, is_recreated: bool) -> Collisions {
-        Collisions { place, is_recreated, shown: None }
+        let opened_ms = (!is_recreated).then(|| host().clock.wall().0);
+        Collisions { place, is_recreated, shown: None, opened_ms, repeated_end: 0, sent_end: 0 }
+    }
+
+    /// A request begins, whose records end at this offset.
+    pub(super) fn note_request(&mut self, end: i64) {
+        self.repeated_end = self.sent_end;
+        self.sent_end = self.sent_end.max(end);
+    }
+
+    pub(super) fn note_stored(&mut self) {
+        self.opened_ms = None;
+    }
+
+    /// A record that was sent before meets its own document, and is not lost.
+    fn may_be_repeated(&self, sent: &Sent<'_>) -> bool {
+        sent.offset < self.repeated_end || self.opened_ms.is_some_and(|ms| sent.record.timestamp < Some(ms))
     }
 
     /// The server has kept its document and refused the record.
     pub(super) fn refused(&mut self, options: &Options, sent: &Sent<'_>) {
         let what = || format!("was not written ({})", options.secrets.excerpt(sent.item.reason().as_bytes()));
+        // With a policy for conflicts, the record is counted when it is skipped.
+        if options.conflicts.is_none() && !self.may_be_repeated(sent) {
+            report_skipped(&self.example(sent, &what()));
+        }
         let causes = match sent.action.verb {
             Verb::Create if sent.action.ids != Ids::Place => {
                 "Otherwise the data stream already has this key, and keeps only its first record: set key.ignore=true"

@@ -55,6 +55,16 @@ async fn conflict_is_logged_once_with_an_example_and_its_own_causes() {
 }
 
 #[tokio::test]
+async fn conflict_is_a_skipped_record_unless_the_record_may_be_repeated() {
+    let cases = [("409 409", 7, 0), ("409 409", i64::MAX, 2), ("201 409", 7, 1), ("201 429 409", 7, 0)];
+    for (statuses, timestamp, skipped) in cases {
+        let mut task = open(CONFLUENT, &node(Vec::from_iter(statuses.split(' ').map(results))), "batch.size=1").await;
+        task.put(documents("ab").into_iter().map(|it| Record { timestamp: Some(timestamp), ..it })).await.unwrap();
+        assert_eq!(task.skipped(), skipped, "{statuses}");
+    }
+}
+
+#[tokio::test]
 async fn collision_with_an_earlier_topic_shows_in_the_status() {
     for (settings, result) in [("", "409:conflict"), ("key.ignore=true", "200")] {
         let mut task = open(CONFLUENT, &node_with(move |_| results(result)), settings).await;

@@ -114,6 +114,11 @@ impl Task {
         self.context.waits.text().unwrap_or_default()
     }
 
+    /// Returns the records that the sink has skipped by itself since the last call.
+    pub(crate) fn skipped(&self) -> u64 {
+        self.context.waits.take_skips().uncounted
+    }
+
     pub(crate) fn letters(&self) -> BTreeMap<i64, String> {
         self.batch.rejected.lock().clone()
     }
