@@ -156,6 +156,13 @@ class Shop:
         with self.named("The query PAID has skipped"):
             contains(self.typed("ottla sql 'SHOW QUERIES'"), "RUNNING")
 
+    def query_without_groups(self) -> None:
+        self.typed("ottla sql " + shlex.quote("CREATE TABLE unused AS SELECT NULLIF(id, id) AS n, COUNT(*) AS orders FROM paid GROUP BY NULLIF(id, id)"))
+        for _ in range(3):
+            self.order()
+        with self.named("The query UNUSED is held up.*GROUP BY value is NULL"):
+            self.typed("ottla sql 'DROP TABLE unused'")
+
     def sink_skips(self) -> None:
         self.order("-5")
         with self.named("orders-out has skipped.*copies_cents_check"):
@@ -176,6 +183,7 @@ class Shop:
         self.running["consumer"].kill()
         self.order()
         with self.named("billing has no members, and records wait in PAID"):
+            contains(self.tried("ottla health"), "warning group-without-members")
             self.typed(*commands("operate/health.md", "Say what delay a group may have"))
             until("health warns", lambda: "warning group-late" in self.tried("ottla health"), self.findings)
             self.start_consumer()
@@ -199,6 +207,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
             "the source's list matches no table": shop.source_without_table,
             "the source skips a row": shop.source_skips,
             "the query skips records": shop.query_skips,
+            "a query finds no group": shop.query_without_groups,
             "the sink writes a dead letter, and shows its figures": shop.sink_skips,
             "the sink's table is gone": shop.sink_without_table,
             "the consumer is killed": shop.consumer_dies,

@@ -17,6 +17,7 @@ pub mod real;
 pub mod reserves;
 pub mod secrets;
 pub mod setting;
+pub mod skips;
 pub mod striped;
 pub mod tasks;
 pub mod text;

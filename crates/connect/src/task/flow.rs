@@ -1,10 +1,10 @@
 //! Measures whether the records of a connector or task move: their rate, the skipped ones, and long waits.
 
 use super::attempt::{Attempt, Work};
-use super::reports::Flow;
+use super::reports::TaskFlow;
 use crate::store::status::{FlowProblems, SkippedRecords};
-use ottla_connector::skips::{RecentSkips, SkipShare};
 use ottla_host::secrets::Secrets;
+use ottla_host::skips::{RecentSkips, SkipShare};
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -20,6 +20,7 @@ const REFRESH_MAX_MS: i64 = 3_600_000;
 const SHOWN_MIN_MS: i64 = 10_000;
 /// Fewer late or keyless records say nothing about a query.
 const DROPPED_MIN: u64 = 10;
+const DROPPED: &str = "They came after their window had closed, or their key is NULL.";
 const REASON_BYTES_MAX: usize = 1000;
 const NOT_BEGUN: &str =
     "The task has not begun to read. Check that its topics and servers exist, and see the worker's log.";
@@ -37,12 +38,14 @@ struct FlowSample {
 
 #[derive(Default)]
 struct FlowMeter {
-    flow: Flow,
+    flow: TaskFlow,
     /// The length in ms and the records of the latest samples.
     samples: VecDeque<(i64, u64)>,
     sampled_ms: i64,
     skips: RecentSkips,
     drops: RecentSkips,
+    /// The dropped records since the last sample in which half of the records have passed. A slow topic needs it.
+    drop_run: u64,
     unblocked_ms: i64,
     /// When a problem has last begun or ended, and when the problems were last replaced.
     changed_ms: i64,
@@ -95,6 +98,7 @@ impl FlowMeter {
         self.flow.last_error = skip_reason.or(self.flow.last_error.take());
         self.skips.add(at_ms, records);
         self.drops.add(at_ms, SkipShare { skipped: dropped, ..records });
+        self.drop_run = if records.read >= (2 * dropped).max(1) { 0 } else { self.drop_run + dropped };
         if blocker.is_none() {
             self.unblocked_ms = at_ms;
         }
@@ -105,15 +109,11 @@ impl FlowMeter {
         self.show(at_ms, FlowProblems { skips, blocker: blocker.filter(|_| at_ms - self.unblocked_ms >= BLOCKED_MS) });
     }
 
-    /// Some rows without a key are ordinary in a join or a grouping, so only the loss of two in five is a problem. A query
-    /// that repartitions reads each record twice, so it drops half of what it reads if it loses all.
+    /// Some rows without a key are ordinary in a join or a grouping, so only the loss of most records is a problem.
     fn dropped_input(&self, at_ms: i64) -> Option<SkippedRecords> {
         let SkipShare { read, skipped } = self.drops.reported(at_ms)?;
-        let reason = Some(
-            "They came after their window had closed, or their key is NULL. A repartitioned record is read twice."
-                .to_owned(),
-        );
-        (skipped >= DROPPED_MIN && skipped * 5 >= read * 2).then_some(SkippedRecords { skipped, read, reason })
+        let is_large = skipped.max(self.drop_run) >= DROPPED_MIN && skipped * 2 > read;
+        is_large.then(|| SkippedRecords { skipped, read, reason: Some(DROPPED.to_owned()) })
     }
 
     fn show(&mut self, at_ms: i64, problems: FlowProblems) {
@@ -162,18 +162,15 @@ mod tests {
 
     #[test]
     fn query_is_reported_only_if_it_drops_a_large_part_of_many_records() {
-        let is_reported = |(dropped, read)| {
+        let is_reported = |(samples, dropped, read)| {
             let mut meter = FlowMeter::default();
-            meter.add(FlowSample {
-                at_ms: 2000,
-                records: SkipShare { read, skipped: 0 },
-                dropped,
-                skip_reason: None,
-                blocker: None,
-            });
+            for minute in 1..=samples {
+                let records = SkipShare { read, skipped: 0 };
+                meter.add(FlowSample { at_ms: minute * 60_000, records, dropped, skip_reason: None, blocker: None });
+            }
             meter.flow.problems.skips.is_some()
         };
-        assert_eq!([(300, 602), (100, 300), (1, 1)].map(is_reported), [true, false, false]);
+        assert_eq!([(1, 300, 302), (1, 140, 300), (1, 1, 1), (10, 1, 1)].map(is_reported), [true, false, false, true]);
     }
 
     #[test]

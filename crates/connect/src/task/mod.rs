@@ -20,7 +20,7 @@ mod validate;
 pub use crate::config::rows::TaskDefaults;
 pub use job::{ExactlyOnce, Setup};
 pub use metrics::METRICS;
-pub use reports::{Flow, OffsetRecord, OffsetStore, Reports, State};
+pub use reports::{OffsetRecord, OffsetStore, Reports, State, TaskFlow};
 pub(crate) use state_root::{TaskWhereabouts, directory_stem};
 pub use supervise::{Handle, Target};
 

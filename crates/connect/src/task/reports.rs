@@ -21,7 +21,7 @@ pub enum State {
 /// How records have moved since a task has last started.
 #[derive(Clone, Default, Debug, serde::Serialize)]
 #[non_exhaustive]
-pub struct Flow {
+pub struct TaskFlow {
     /// The mean of the last 30 s. None in the first seconds.
     pub records_per_second: Option<f64>,
     /// The records that it has polled or consumed.
@@ -43,7 +43,7 @@ pub trait Reports: Send + Sync {
     fn waits(&self, _reasons: Option<String>) {}
 
     /// Its figures are measured anew, every few seconds.
-    fn flow(&self, _flow: &Flow) {}
+    fn flow(&self, _flow: &TaskFlow) {}
 
     /// A task has read or written a batch of this topic.
     fn topic(&self, topic: &str);

@@ -24,8 +24,6 @@ pub mod refusals;
 #[doc(hidden)]
 pub mod secrets;
 mod sink;
-#[doc(hidden)]
-pub mod skips;
 mod source;
 pub mod testing;
 #[doc(hidden)]

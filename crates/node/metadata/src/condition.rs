@@ -2,9 +2,11 @@
 //!
 //! Each line is a word and a value. Brokers and tools of different releases meet, so a word never changes its meaning.
 
+mod groups;
 mod ids;
 mod saturation;
 
+pub use groups::{GROUP_LINES_MAX, GroupDesertion, ShareSkips};
 pub use ids::{IdKind, IdMemory};
 pub use saturation::{LoadSource, SaturatedResource, Saturation};
 
@@ -67,6 +69,10 @@ lines! {
     journal_bytes: Option<i64> = "journal",
     /// The memory of each kind of ids.
     ids: Vec<IdMemory> = "ids",
+    /// The groups that it coordinates, and whose readers are missing.
+    desertions: Vec<GroupDesertion> = "deserted",
+    /// The share groups that give up many records of its partitions.
+    share_skips: Vec<ShareSkips> = "share-skips",
     /// The logs that it has set aside.
     strays: Option<StrayLogs> = "strays",
     /// Why Strimzi's storage quota holds its producers.

@@ -24,7 +24,7 @@ mod window;
 pub use context::Context;
 pub use partition::{
     AcknowledgeError, AcknowledgeType, Acknowledgement, Acquired, AcquiredRange, DeadLetters, Departure, Effect, Event,
-    FetchLimits, Progress, RecordLimit, SharePartition, Ticket,
+    FetchLimits, FinishedRecords, Progress, RecordLimit, SharePartition, Ticket,
 };
 pub use source::{BatchFacts, RecordFacts, Source};
 pub use stored::{DamagedState, Provenance, StateUpdate, StoredRange, StoredState};

@@ -91,6 +91,17 @@ pub struct DeadLetters {
     pub reason: Reason,
 }
 
+/// The records that members have accepted, and those that were given up.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub struct FinishedRecords {
+    /// Those that were processed.
+    pub accepted: u64,
+    /// Those that were archived, with or without a dead letter.
+    pub given_up: u64,
+    /// The offset of the last of these, and why it was given up.
+    pub last_given_up: Option<(Offset, Reason)>,
+}
+
 /// How far a share partition is, for metrics.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Progress {
@@ -134,6 +145,7 @@ pub struct SharePartition {
     /// When the driver's timer ends.
     timer: Option<Monotonic>,
     expired: u64,
+    finished: FinishedRecords,
 }
 
 impl SharePartition {
@@ -160,6 +172,7 @@ impl SharePartition {
             last_due: None,
             timer: None,
             expired: 0,
+            finished: FinishedRecords::default(),
         };
         partition.settle(cx, out);
         Ok(partition)
@@ -204,6 +217,11 @@ impl SharePartition {
         Progress { window: first..end, unfinished: self.window.unfinished(), runs: runs.len(), expired: self.expired }
     }
 
+    /// Returns the records that were finished since the last call.
+    pub fn take_finished(&mut self) -> FinishedRecords {
+        std::mem::take(&mut self.finished)
+    }
+
     /// Ends the locks and waits whose time is over. Every call begins with this, so a late timer extends no lock.
     fn pass_time(&mut self, cx: &Context<'_>, out: &mut Vec<Effect>) {
         // The timer never ends later than the first lock or wait.
@@ -222,7 +240,7 @@ impl SharePartition {
         for run in self.window.runs_mut() {
             if matches!(run.state, State::Acquired { until, .. } if until <= cx.now) {
                 self.expired += run.len();
-                run.change(state_after(given_back(cx, run), cx.retry_time(run.deliveries)));
+                run.change(state_after(self.finished.give_back(cx, run), cx.retry_time(run.deliveries)));
             }
         }
         self.expired > before
@@ -239,7 +257,7 @@ impl SharePartition {
                     Departure::Closed => Monotonic::default(),
                     Departure::Lost => cx.retry_time(run.deliveries),
                 };
-                run.change(state_after(given_back(cx, run), due));
+                run.change(state_after(self.finished.give_back(cx, run), due));
                 is_any = true;
             } else if let State::Changing { holder, until, .. } = &mut run.state
                 && *holder == member
@@ -338,13 +356,26 @@ impl SharePartition {
     }
 }
 
-/// Returns the outcome for records that their holder has not finished. The delivery limit is checked here.
-fn given_back(cx: &Context<'_>, run: &Run) -> Outcome {
-    if run.deliveries < cx.settings.delivery_limit { Outcome::Available } else { given_up(cx, Reason::OutOfAttempts) }
-}
+impl FinishedRecords {
+    /// Returns the outcome for records that their holder has not finished. The delivery limit is checked here.
+    fn give_back(&mut self, cx: &Context<'_>, run: &Run) -> Outcome {
+        if run.deliveries < cx.settings.delivery_limit {
+            Outcome::Available
+        } else {
+            self.give_up(cx, run, Reason::OutOfAttempts)
+        }
+    }
 
-fn given_up(cx: &Context<'_>, reason: Reason) -> Outcome {
-    if cx.settings.dead_letter_topic.is_some() { Outcome::Archiving(reason) } else { Outcome::Archived }
+    fn give_up(&mut self, cx: &Context<'_>, run: &Run, reason: Reason) -> Outcome {
+        self.given_up += run.len();
+        self.last_given_up = Some((Offset(run.offsets().end.0 - 1), reason));
+        if cx.settings.dead_letter_topic.is_some() { Outcome::Archiving(reason) } else { Outcome::Archived }
+    }
+
+    fn accept(&mut self, run: &Run) -> Outcome {
+        self.accepted += run.len();
+        Outcome::Acknowledged
+    }
 }
 
 /// `due` is the time of the next delivery, if there is one.

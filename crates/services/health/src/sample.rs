@@ -216,10 +216,6 @@ fn group(line: &Line<'_>) -> GroupFacts {
         uncommitted: Vec::from_iter(line.text("uncommitted").map(|topic| (topic.into(), 1))),
         letters_fault: line.text("letters").map(|topic| format!("The topic {topic} does not exist.")),
         delay_max_ms: line.number("delay.max"),
-        steady: line
-            .number("came")
-            .zip(line.number("went"))
-            .map(|(came, went)| WallClock(NOW.0 - came)..WallClock(NOW.0 - went)),
     }
 }
 

@@ -6,7 +6,7 @@ use crate::herd::{Herd, Outcome, RETRY_PAUSE, Refusal};
 use crate::store::Job;
 use crate::store::config::{Configs, TargetState};
 use crate::store::status::{FlowProblems, JobState};
-use crate::task::{Flow, Handle, Reports, State, Target, TaskStart};
+use crate::task::{Handle, Reports, State, Target, TaskFlow, TaskStart};
 use ottla_connector::plugin::KeyLocator;
 use ottla_connector::waits::{self, PATIENCE};
 use parking_lot::Mutex;
@@ -226,7 +226,7 @@ impl Reports for Reporter {
         }
     }
 
-    fn flow(&self, flow: &Flow) {
+    fn flow(&self, flow: &TaskFlow) {
         self.herd.flows.lock().insert(self.job.clone(), flow.clone());
         let mut condition = self.condition.lock();
         if condition.problems != flow.problems {

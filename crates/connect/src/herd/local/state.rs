@@ -2,7 +2,7 @@
 
 use crate::herd::{Herd, Outcome, Refusal};
 use crate::store::Job;
-use crate::task::{Flow, TaskWhereabouts, directory_stem};
+use crate::task::{TaskFlow, TaskWhereabouts, directory_stem};
 use ottla_connector::plugin::KeyLocator;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(2);
 pub(in crate::herd) type KeyLocators = Mutex<BTreeMap<Job, Weak<dyn KeyLocator>>>;
 
 /// The figures of the jobs that run here. Lock order: a leaf.
-pub(in crate::herd) type TaskFlows = Mutex<BTreeMap<Job, Flow>>;
+pub(in crate::herd) type TaskFlows = Mutex<BTreeMap<Job, TaskFlow>>;
 
 impl Herd {
     pub(super) fn add_locator(&self, job: &Job, locator: Weak<dyn KeyLocator>) {
@@ -32,7 +32,7 @@ impl Herd {
         self.locators.lock().get(job).and_then(Weak::upgrade).ok_or_else(missing)
     }
 
-    pub(crate) async fn flow(&self, job: &Job) -> Outcome<Flow> {
+    pub(crate) async fn flow(&self, job: &Job) -> Outcome<TaskFlow> {
         self.check_is_here(job, Refusal::NotFound(format!("No figures found for {job}"))).await?;
         Ok(self.flows.lock().get(job).cloned().unwrap_or_default())
     }

@@ -5,6 +5,7 @@ pub(crate) mod end_offsets;
 mod groups;
 pub(crate) mod ids;
 mod markers;
+mod presence;
 mod replica;
 mod routing;
 mod shards;
@@ -27,6 +28,8 @@ use ottla_coordinator::transaction::Transactions;
 use ottla_host::Host;
 use ottla_metadata::internal::SHARES;
 use ottla_metadata::{BrokerConfig, Image};
+use parking_lot::Mutex;
+use presence::GroupPresence;
 use shards::Shards;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,6 +38,8 @@ use std::time::Duration;
 pub(crate) struct Coordinators {
     pub(crate) groups: Arc<Shards<Groups>>,
     pub(crate) ids: Arc<IdBudget>,
+    /// Lock order: a leaf.
+    pub(crate) presence: Mutex<GroupPresence>,
     pub(crate) transactions: Shards<Transactions>,
     /// The client of the share coordinators, on this broker and on others.
     pub(crate) share_states: Arc<StateClient>,
@@ -70,6 +75,7 @@ impl Coordinators {
         Coordinators {
             groups,
             ids: Arc::new(IdBudget::new(host, config)),
+            presence: Mutex::default(),
             share_states: Arc::new(share_states),
             prune_interval: timing.prune_interval.max(timing.cold_snapshot_interval),
             config: config.clone(),
@@ -111,6 +117,24 @@ impl Coordinators {
         partitions: &[(Arc<str>, i32)],
     ) -> Vec<Result<(), Unmarked>> {
         self.markers.write_here(end, partitions).await
+    }
+
+    /// Notes that a member leaves a group by its own request.
+    pub(crate) fn note_leave(&self, group: &str) {
+        self.presence.lock().note_leave(self.host.clock.monotonic(), group);
+    }
+
+    /// Notes which groups have members.
+    async fn sample_presence(&self) {
+        let now = self.host.clock.monotonic();
+        let sample = |groups: &Groups| {
+            let mut presence = self.presence.lock();
+            groups.member_counts().for_each(|(group, members)| presence.sample(now, group, members > 0));
+        };
+        for (index, _) in self.groups.all() {
+            self.groups.read(index, sample).await;
+        }
+        self.presence.lock().forget_unlisted(now);
     }
 
     /// Waits a bounded time for every coordinator to commit its pending writes.

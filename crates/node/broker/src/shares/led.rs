@@ -13,12 +13,13 @@ use super::services::Services;
 use super::waiting::Waiting;
 use ottla_coordinator::share::ShareKey;
 use ottla_host::Tasks;
+use ottla_host::skips::SkipShare;
 use ottla_host::tasks::TaskHandle;
 use ottla_metadata::settings::config::shares::ShareSettings;
 use ottla_replica::{Change, Partition, Watcher, Watching};
 use ottla_share::{
-    AcknowledgeError, Acknowledgement, Acquired, Context, DeadLetters, Departure, Effect, Event, FetchLimits, Holder,
-    Progress, SharePartition, StoredState, Ticket,
+    AcknowledgeError, Acknowledgement, Acquired, Context, DeadLetters, Departure, Effect, Event, FetchLimits,
+    FinishedRecords, Holder, Progress, Reason, SharePartition, StoredState, Ticket,
 };
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{LeaderEpoch, Offset};
@@ -331,6 +332,21 @@ impl LedShare {
         drop(self.run(&settings, |active, cx, out| active.machine.step(cx, event, out)));
     }
 
+    fn count(&self, finished: FinishedRecords) {
+        if finished == FinishedRecords::default() {
+            return;
+        }
+        let reason = finished.last_given_up.map(|(Offset(offset), reason)| {
+            let what = match reason {
+                Reason::Rejected => "was rejected by a member",
+                Reason::OutOfAttempts => "has reached the delivery limit",
+            };
+            format!("offset {offset} of {} {what}", self.partition().view().name())
+        });
+        let share = SkipShare { read: finished.accepted + finished.given_up, skipped: finished.given_up };
+        self.services.meters.count_finished(&self.key.group, self.services.host.clock.wall(), share, reason);
+    }
+
     /// Calls the machine and performs its effects. Returns None while the state is being loaded.
     fn run<R>(
         self: &Arc<Self>,
@@ -344,6 +360,7 @@ impl LedShare {
             Phase::Active(active) => {
                 let mut effects = Vec::new();
                 let result = call(active, &self.services.context(settings), &mut effects);
+                self.count(active.machine.take_finished());
                 self.perform(active, effects);
                 result
             }

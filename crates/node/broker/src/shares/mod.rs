@@ -213,6 +213,7 @@ impl Shares {
     pub(crate) fn forget_counters(&self) {
         let table = self.table.lock();
         self.services.meters.letters.lock().retain(|group, _| table.knows(group));
+        self.services.meters.skips.lock().retain(|group, _| table.knows(group));
     }
 
     /// The member is marked first, and a fetch checks the mark under the share partition's lock. So a fetch that runs

@@ -1,6 +1,6 @@
 //! Acknowledgements of one request for one share partition. All are checked before any is applied.
 
-use super::{SharePartition, given_back, given_up};
+use super::SharePartition;
 use crate::context::Context;
 use crate::window::{Holder, Outcome, Reason, State};
 use ottla_wire::ids::Offset;
@@ -129,9 +129,9 @@ impl SharePartition {
             let outcome = match acknowledgement.kind {
                 _ if holder != member => continue,
                 AcknowledgeType::Gap => Outcome::Archived,
-                AcknowledgeType::Accept => Outcome::Acknowledged,
-                AcknowledgeType::Release => given_back(cx, run),
-                AcknowledgeType::Reject => given_up(cx, Reason::Rejected),
+                AcknowledgeType::Accept => self.finished.accept(run),
+                AcknowledgeType::Release => self.finished.give_back(cx, run),
+                AcknowledgeType::Reject => self.finished.give_up(cx, run, Reason::Rejected),
                 AcknowledgeType::Renew => {
                     run.state = State::Acquired { holder, until: cx.now + cx.settings.lock_duration };
                     continue;

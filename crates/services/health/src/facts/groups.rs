@@ -2,7 +2,6 @@
 
 use super::{Pace, Total};
 use ottla_host::WallClock;
-use std::ops::Range;
 use std::sync::Arc;
 
 /// The state of a group whose coordinator does not respond.
@@ -56,8 +55,6 @@ pub struct GroupFacts {
     pub letters_fault: Option<String>,
     /// Its `ottla.health.delay.max.ms`, which is read only while it is behind or lacks commits.
     pub delay_max_ms: Option<i64>,
-    /// The latest period in which rounds have seen it keep up. Only a long absence of its members ends such a period.
-    pub steady: Option<Range<WallClock>>,
 }
 
 /// Where a group reads in a partition.
@@ -79,6 +76,8 @@ pub struct Position {
     pub behind_ms: Option<i64>,
     /// The time for which the consumer of a retry topic holds these records back on purpose.
     pub back_off_ms: i64,
+    /// The earliest time at which the oldest of these records can have been written, as far as rounds have seen it.
+    pub written_after: Option<WallClock>,
     /// Whether its group has no members, and the partition has had no record for a day.
     pub is_dormant: bool,
     /// Records read per second. None until two rounds have seen the position.
@@ -93,6 +92,12 @@ impl Position {
     /// Returns for how long the oldest unread record has been due. Retention goes by its whole age instead.
     pub(crate) fn overdue_ms(&self) -> Option<i64> {
         Some(self.behind_ms?.saturating_sub(self.back_off_ms))
+    }
+
+    /// Like [`Self::overdue_ms`], without the age that the timestamp of the record had when it was written.
+    pub(crate) fn waited_ms(&self, now: WallClock) -> Option<i64> {
+        let since_written = self.written_after.map_or(i64::MAX, |at| now.0 - at.0);
+        Some(self.behind_ms?.min(since_written).saturating_sub(self.back_off_ms))
     }
 }
 
@@ -135,9 +140,9 @@ impl GroupFacts {
     }
 
     /// Returns the position with the longest delay in the topics that it reads, with that delay in ms.
-    pub(crate) fn longest_delay(&self) -> Option<(&Position, i64)> {
+    pub(crate) fn longest_delay(&self, now: WallClock) -> Option<(&Position, i64)> {
         let read = self.positions.iter().filter(|position| !position.is_left);
-        read.filter_map(|position| Some((position, position.overdue_ms()?))).max_by_key(|(_, ms)| *ms)
+        read.filter_map(|position| Some((position, position.waited_ms(now)?))).max_by_key(|(_, ms)| *ms)
     }
 
     /// Returns whether its coordinator has listed it in this round.

@@ -2,7 +2,7 @@
 
 use super::{Affected, Finding, Kind, Severity};
 use crate::facts::{Facts, GroupFacts, GroupKind, Position, Subject, TopicSettings};
-use crate::words::{bytes, counted, quoted, rate, span_ms};
+use crate::words::{bytes, counted, exact, quoted, rate, span_ms};
 use ottla_balance::tables::GROUP_PREFIX;
 
 const DAY_MS: i64 = 86_400_000;
@@ -34,16 +34,37 @@ pub(super) fn loses_letters(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
+pub(super) fn skipping(facts: &Facts, findings: &mut Vec<Finding>) {
+    for group in facts.groups.iter().filter(|group| group.kind == GroupKind::Share) {
+        let all = facts.brokers.iter().flat_map(|broker| &broker.condition.share_skips);
+        let own = Vec::from_iter(all.filter(|skips| *skips.group == *group.name));
+        let Some(last) = own.last() else { continue };
+        let skipped = own.iter().map(|it| it.share.skipped).fold(0, u64::saturating_add);
+        let read = own.iter().map(|it| it.share.read).fold(0, u64::saturating_add);
+        let what = format!("has given up {} of {}", exact(skipped.cast_signed()), counted(read, "recent record"));
+        let evidence = format!("They are not delivered again. The last reason: {}.", last.reason);
+        let command = format!("ottla share-groups --inspect --group {}", quoted(&group.name));
+        findings.push(Finding { command, ..about(group, Kind::GroupSkips, Severity::Warning, &what, &evidence) });
+    }
+}
+
 pub(super) fn topic_of(position: &Position) -> Vec<Affected> {
     vec![Affected::whole(&position.topic)]
 }
 
 /// Returns whether the verdict on a group depends on its pace, which only a second round shows.
 pub fn needs_rates(facts: &Facts) -> bool {
-    facts.groups.iter().filter(|group| may_be_reading(facts, group)).any(|group| {
-        group.delay_max_ms.is_none() && current(group).any(|position| position.overdue_ms() >= Some(BEHIND_MS))
-            || loses_by_time(facts, group).or_else(|| loses_by_size(facts, group)).is_some()
-    })
+    facts.groups.iter().any(|group| lateness(facts, group).is_some())
+        || facts.groups.iter().filter(|group| may_be_reading(facts, group)).any(|group| {
+            group.delay_max_ms.is_none() && current(group).any(|position| position.overdue_ms() >= Some(BEHIND_MS))
+                || loses_by_time(facts, group).or_else(|| loses_by_size(facts, group)).is_some()
+        })
+}
+
+/// Returns the position that is furthest beyond the group's own limit, with its delay in ms.
+pub(super) fn lateness<'a>(facts: &Facts, group: &'a GroupFacts) -> Option<(&'a Position, i64)> {
+    let limit_ms = group.delay_max_ms?;
+    group.longest_delay(facts.at).filter(|(_, ms)| *ms > limit_ms)
 }
 
 /// A group that no member has ever joined has no protocol. The writer of a table is such a reader, and reports as a job.

@@ -121,6 +121,8 @@ kinds! {
     GroupIdleMembers = "group-idle-members",
     /// A share group names a topic for dead letters that gets none.
     GroupLosesLetters = "group-loses-letters",
+    /// A share group gives up many of its records.
+    GroupSkips = "group-skips",
     /// The connectors could not be listed.
     ConnectUnknown = "connect-unknown",
     /// The catalog of SQL has a query that Connect lacks.

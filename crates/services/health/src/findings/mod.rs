@@ -57,6 +57,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     queries::expiring_results,
     queries::waiting,
     groups::loses_letters,
+    groups::skipping,
     groups::beyond_end,
     groups::behind,
     readers::late,

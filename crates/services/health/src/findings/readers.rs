@@ -1,17 +1,14 @@
 //! Rules about records that wait for a group which has no members, or for longer than the operator allows.
 
-use super::groups::{about, is_left, topic_of};
+use super::groups::{about, is_left, lateness, topic_of};
 use super::{Finding, Kind, Severity};
 use crate::facts::{CURRENT_MS, DELAY_MAX, Facts, GroupFacts, Position};
 use crate::words::{quoted, span_ms};
 
-/// A group that has kept up for this long is a service, and no job that ends.
-const STEADY_MS: i64 = 600_000;
-
+/// Only a second round shows whether old timestamps are a delay.
 pub(super) fn late(facts: &Facts, findings: &mut Vec<Finding>) {
-    for group in &facts.groups {
-        let Some(limit_ms) = group.delay_max_ms else { continue };
-        let Some((position, delay_ms)) = group.longest_delay().filter(|(_, ms)| *ms > limit_ms) else { continue };
+    for group in facts.groups.iter().filter(|_| facts.has_rates) {
+        let Some((limit_ms, (position, delay_ms))) = group.delay_max_ms.zip(lateness(facts, group)) else { continue };
         let Position { topic, partition, .. } = position;
         let cause = if group.members == Some(0) { " It has no members." } else { "" };
         let evidence = format!(
@@ -44,18 +41,18 @@ pub(super) fn gone(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
-/// One round cannot tell a crashed service from a job between two runs, so that is a notice. The warning lasts for as long as
-/// the group had been reading, so that a reader which was ended on purpose does not keep the cluster red.
+/// Only the group's coordinator can tell a missing service from a job between two runs. Without its report, this is a notice.
 fn without_members(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
     let waiting = group.positions.iter().filter(|it| !it.is_dormant && it.overdue_ms() >= Some(CURRENT_MS));
     let position = waiting.max_by_key(|it| it.behind_ms)?;
-    let steady_ms = group.steady.as_ref().and_then(|period| {
-        Some(period.end.0 - period.start.0).filter(|ms| *ms >= STEADY_MS.max(facts.at.0 - period.end.0))
-    });
-    let (severity, advice) = match steady_ms {
-        Some(ms) => (Severity::Warning, format!("It had been reading for {}. Start its consumers", span_ms(ms))),
-        None => (Severity::Notice, "Start its consumers if they have crashed".to_owned()),
+    let mut desertions = facts.brokers.iter().flat_map(|broker| &broker.condition.desertions);
+    let desertion = desertions.find(|it| *it.group == *group.name);
+    let advice = match desertion {
+        Some(it) if it.has_crashed => "Its last member has stopped responding. Start its consumers".to_owned(),
+        Some(it) => format!("It had been reading for {}. Start its consumers", span_ms(it.present_ms)),
+        None => "Start its consumers if they have crashed".to_owned(),
     };
+    let severity = if desertion.is_some() { Severity::Warning } else { Severity::Notice };
     let evidence = format!(
         "It is {} behind. {advice}, or delete the group if it has ended. To state the delay that it may have, run ottla configs \
          --alter --group {} --add-config {DELAY_MAX}=MS.",

@@ -89,7 +89,6 @@ fn new(listing: &GroupListing, before: &Facts) -> GroupFacts {
         uncommitted: Vec::new(),
         letters_fault: known.and_then(|known| known.letters_fault.clone()),
         delay_max_ms: known.and_then(|known| known.delay_max_ms),
-        steady: known.and_then(|known| known.steady.clone()),
     }
 }
 

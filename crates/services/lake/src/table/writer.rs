@@ -20,7 +20,7 @@ use crate::records::{Action, Choice, Decoder, Input, Key, LateSchemas, Refusal, 
 use crate::settings::{Format, Mode, TableSettings, name_of};
 use ottla_balance::table_report::TableContents;
 use ottla_connector::data::Schema;
-use ottla_connector::skips::{RecentSkips, SkipShare};
+use ottla_host::skips::{RecentSkips, SkipShare};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;

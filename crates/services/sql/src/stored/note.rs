@@ -1,7 +1,7 @@
 //! What the status of a running task says: what the task waits for, and which records it has not processed as usual.
 
 use ottla_connector::plugin::RecordCounts;
-use ottla_connector::{Wait, begin_notice};
+use ottla_connector::{Wait, begin_notice, begin_wait};
 use ottla_host::Monotonic;
 use ottla_streams::TimeReport;
 use std::time::Duration;
@@ -9,6 +9,8 @@ use std::time::Duration;
 /// The status of a task is a record in a topic, so it changes only this often: for growing counts, and for another wait.
 const COUNTS_INTERVAL: Duration = Duration::from_secs(30);
 const WAIT_INTERVAL: Duration = Duration::from_secs(3);
+const NULL_GROUPS: &str = "It leaves out all its latest rows, because their GROUP BY value is NULL. Check that the records \
+                           have that field, or exclude such rows with IS NOT NULL.";
 
 #[derive(Default)]
 pub(super) struct TaskNote {
@@ -16,9 +18,16 @@ pub(super) struct TaskNote {
     counts: String,
     /// When the note has last changed. Dropping the wait removes the note.
     shown: Option<(Monotonic, Option<Wait>)>,
+    /// It lasts until a row has a group, so the health check reports it.
+    null_groups: Option<Wait>,
 }
 
 impl TaskNote {
+    pub(super) fn show_null_groups(&mut self, has_only_null_groups: bool) {
+        self.null_groups =
+            has_only_null_groups.then(|| self.null_groups.take().unwrap_or_else(|| begin_wait(NULL_GROUPS)));
+    }
+
     pub(super) fn update(&mut self, counts: RecordCounts, time: &TimeReport, early_rows: Vec<String>, now: Monotonic) {
         let counts = counts_text(counts, time.behind_watermark, early_rows);
         let has_lasted = |interval| self.shown.as_ref().is_none_or(|(since, _)| now >= *since + interval);

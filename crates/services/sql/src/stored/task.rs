@@ -12,7 +12,7 @@ use super::query::{StoredQuery, VERSION_WITH_PROGRESS};
 use crate::formats::{RemoteSchemas, SchemaStore};
 use crate::plan::Grouping;
 use crate::settings::{CACHE, COMMIT_INTERVAL, DEAD_LETTERS, GUARANTEE, IDLE, TOLERANCE};
-use crate::topology::{EarlyRows, TaskAdditions, record_failure};
+use crate::topology::{EarlyRows, NullGroups, TaskAdditions, record_failure};
 use ottla_connector::context::Context;
 use ottla_connector::plugin::{Application, ApplicationTask, RecordCounts, TaskObserver};
 use ottla_connector::{Done, Fault, begin_notice, host};
@@ -48,6 +48,7 @@ pub(super) struct QueryApplication {
 struct InstanceSignals {
     skipped: AtomicU64,
     early_rows: Arc<EarlyRows>,
+    null_groups: Arc<NullGroups>,
     new_state: Notify,
 }
 
@@ -101,7 +102,9 @@ impl QueryApplication {
         };
         let additions = catalog.chains().additions(&self.query).map_err(Fault::stuck)?;
         let early_rows = additions.early_rows.clone();
-        let signals = Arc::new(InstanceSignals { skipped: 0.into(), early_rows, new_state: Notify::new() });
+        let null_groups = additions.null_groups.clone();
+        let signals =
+            Arc::new(InstanceSignals { skipped: 0.into(), early_rows, null_groups, new_state: Notify::new() });
         let result_style = self.query.target.style(catalog.client()).await;
         if let Some(doubt) = &result_style.doubt {
             tracing::warn!("{doubt}");
@@ -205,8 +208,11 @@ impl QueryApplication {
                 observer.running(&self.query.topics());
             }
             let skipped = signals.skipped.load(Ordering::Relaxed);
-            let now =
-                RecordCounts { read: running.processed(), skipped, dropped: running.dropped().saturating_sub(skipped) };
+            let now = RecordCounts {
+                read: running.processed_from_sources(),
+                skipped,
+                dropped: running.dropped().saturating_sub(skipped),
+            };
             observer.count(RecordCounts {
                 read: now.read.saturating_sub(last.read),
                 skipped: now.skipped.saturating_sub(last.skipped),
@@ -217,6 +223,7 @@ impl QueryApplication {
                 warnings.push(format!("Offsets were deleted before they were processed: {deleted}."));
             }
             note.update(now, &running.time_report(), warnings, host.clock.monotonic());
+            note.show_null_groups(signals.null_groups.has_only_null_groups());
             last = now;
             host.within(POLL_INTERVAL, signals.new_state.notified()).await;
         }

@@ -2,6 +2,7 @@
 
 use super::early_rows::EarlyRows;
 use super::joins::{ENDLESS_MS, KeyPartitioner};
+use super::null_groups::NullGroups;
 use super::result::ResultEncoder;
 use super::row::SqlRow;
 use super::source::{ColumnMasks, RawPart, RecordReader, SourceRow};
@@ -47,6 +48,7 @@ pub(crate) struct TaskAdditions {
     /// How long after their time rows can come from earlier queries. None if the rows have no stamps.
     pub(crate) input_delay_ms: Option<i64>,
     pub(crate) early_rows: Arc<EarlyRows>,
+    pub(crate) null_groups: Arc<NullGroups>,
     /// `table.join.grace.ms`.
     pub(crate) join_grace_ms: i64,
     /// `table.join.wait.ms`.
@@ -138,6 +140,7 @@ impl<'a> QueryBuilder<'a> {
             plan,
             is_lenient: surroundings.is_lenient,
             has_null_groups: execution == Execution::Finite,
+            null_groups: additions.null_groups.clone(),
             budget,
         };
         QueryBuilder { streams: StreamsBuilder::new(), surroundings, evaluator, execution, additions }

@@ -172,6 +172,7 @@ impl Evaluator {
             (true, true) => SqlRow::Values(key),
             (true, false) => SqlRow::Null,
         };
+        self.null_groups.note_row(key != SqlRow::Null);
         Ok(Some((key, self.values(aggregates.iter().flat_map(|call| &call.operands), row)?)))
     }
 

@@ -9,6 +9,7 @@ mod history;
 mod joins;
 mod masks;
 mod members;
+mod null_groups;
 mod null_parts;
 mod result;
 mod row;
@@ -20,6 +21,7 @@ pub(crate) use builder::{Execution, Surroundings, TaskAdditions, bare_topology, 
 pub(crate) use early_rows::EarlyRows;
 pub(crate) use framing::TargetFraming;
 pub(crate) use history::history_store;
+pub(crate) use null_groups::NullGroups;
 pub(crate) use row::SqlRow;
 pub(crate) use sink::RecordWriter;
 pub use source::ColumnMasks;

@@ -1,5 +1,6 @@
 //! What all operators of a query share: the streams between them, their failures, and the evaluation of expressions.
 
+use super::null_groups::NullGroups;
 use super::row::SqlRow;
 use crate::budget::QueryBudget;
 use crate::expression::{EvaluationRules, Expression};
@@ -33,6 +34,7 @@ pub(super) struct Evaluator {
     /// `errors.as.null`.
     pub(super) is_lenient: bool,
     pub(super) has_null_groups: bool,
+    pub(super) null_groups: Arc<NullGroups>,
     /// None in a stored query.
     pub(super) budget: Option<Arc<QueryBudget>>,
 }

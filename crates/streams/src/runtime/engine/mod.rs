@@ -302,14 +302,14 @@ impl Engine {
     pub(super) fn close(&mut self, id: TaskId) {
         self.shelves.remove(id);
         if let Some(running) = self.tasks.remove(&id) {
-            running.end(&mut self.ended);
+            running.end(&self.common, &mut self.ended);
         }
     }
 
     /// Drops all tasks, and what they have produced since the last `take`.
     pub(super) fn close_all(&mut self) {
         self.tasks.keys().for_each(|id| self.shelves.remove(*id));
-        std::mem::take(&mut self.tasks).into_values().for_each(|running| running.end(&mut self.ended));
+        std::mem::take(&mut self.tasks).into_values().for_each(|running| running.end(&self.common, &mut self.ended));
         self.outbox.borrow_mut().clear();
     }
 

@@ -1,6 +1,6 @@
 //! What the tasks of a worker show of themselves.
 
-use super::{Engine, Input, Running};
+use super::{Common, Engine, Input, Running};
 use crate::runtime::port::{Counts, InputReport, StoreReport, TaskReport};
 use crate::runtime::topics::TaskId;
 use crate::stores::Store;
@@ -11,9 +11,14 @@ impl Running {
         self.inputs.iter().map(|input| input.processed).sum()
     }
 
+    fn repartitioned(&self, common: &Common) -> u64 {
+        self.inputs.iter().filter(|input| common.is_internal(&input.topic)).map(|input| input.processed).sum()
+    }
+
     /// Keeps what the task has done.
-    pub(super) fn end(self, counts: &mut Counts) {
+    pub(super) fn end(self, common: &Common, counts: &mut Counts) {
         counts.processed += self.processed();
+        counts.repartitioned += self.repartitioned(common);
         counts.dropped += self.task.cx.dropped.get();
         counts.behind_watermark += self.task.cx.behind_watermark.get();
         counts.closed += 1;
@@ -26,6 +31,8 @@ impl Engine {
         let sum = |count: fn(&Running) -> u64| self.tasks.values().map(count).sum::<u64>();
         Counts {
             processed: self.ended.processed + sum(Running::processed),
+            repartitioned: self.ended.repartitioned
+                + self.tasks.values().map(|it| it.repartitioned(&self.common)).sum::<u64>(),
             dropped: self.ended.dropped + sum(|running| running.task.cx.dropped.get()),
             behind_watermark: self.ended.behind_watermark + sum(|running| running.task.cx.behind_watermark.get()),
             opened: self.ended.closed + sum(|_| 1),

@@ -41,6 +41,11 @@ impl Running {
         self.shared.reports.lock().values().map(|thread| thread.counts.processed).sum()
     }
 
+    /// Like [`Running::processed`], without the records of repartition topics.
+    pub fn processed_from_sources(&self) -> u64 {
+        self.shared.reports.lock().values().map(|thread| thread.counts.processed - thread.counts.repartitioned).sum()
+    }
+
     /// Returns how many records operators have dropped: without a key, too late, or as the error handler decided.
     pub fn dropped(&self) -> u64 {
         self.shared.reports.lock().values().map(|thread| thread.counts.dropped).sum()

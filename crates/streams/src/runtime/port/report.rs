@@ -24,6 +24,8 @@ pub(in crate::runtime) struct ThreadReport {
 #[derive(Clone, Copy, Default, Debug)]
 pub(in crate::runtime) struct Counts {
     pub(in crate::runtime) processed: u64,
+    /// Those of `processed` that came from repartition topics.
+    pub(in crate::runtime) repartitioned: u64,
     pub(in crate::runtime) dropped: u64,
     pub(in crate::runtime) behind_watermark: u64,
     pub(in crate::runtime) opened: u64,

@@ -208,6 +208,8 @@ fn condition(cx: &RequestContext) -> BrokerCondition {
             .map(|doubt| ClockSkew { ahead_ms: now.0.saturating_sub(doubt.expected.0), has_jumped: doubt.has_jumped }),
         time_ms: Some(now.0),
         ids: cx.coordinators.ids.report().into_iter().chain([cx.cluster.control.memory_of(&image)]).collect(),
+        desertions: cx.coordinators.presence.lock().desertions(cx.host.clock.monotonic()),
+        share_skips: cx.shares.meters().skipping_groups(now),
         hung_dirs: storage.hung_dirs(),
         journal_bytes: others.as_ref().map(|others| others.journal_bytes.cast_signed()),
         strays: others

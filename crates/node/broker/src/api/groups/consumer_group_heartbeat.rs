@@ -47,6 +47,9 @@ pub(crate) async fn handle<'a>(
     {
         return refused(code, None);
     }
+    if call.request.member_epoch == -1 {
+        cx.coordinators.note_leave(&call.request.group_id);
+    }
     if call.request.member_epoch == 0
         && let Err(code) = cx
             .coordinators

@@ -45,6 +45,9 @@ async fn check(cx: &RequestContext, call: &Beating<'_>) -> Result<(), ErrorCode>
     if !may_see_all {
         return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     }
+    if call.request.member_epoch == -1 {
+        cx.coordinators.note_leave(&call.request.group_id);
+    }
     // The last start offsets of a planned switch can be set only while the group has no members.
     if call.request.member_epoch == 0 {
         draining::admit_member(cx, call.request.subscribed_topic_names.iter().flatten())?;

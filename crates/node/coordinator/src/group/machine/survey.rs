@@ -11,6 +11,11 @@ use std::sync::Arc;
 const PAGE_MAX: (usize, usize) = (1000, 5000);
 
 impl Groups {
+    /// Returns each group with the number of its members.
+    pub fn member_counts(&self) -> impl Iterator<Item = (&Arc<str>, usize)> {
+        self.groups.iter().map(|(id, group)| (id, group.member_count()))
+    }
+
     /// ListGroups; `states` and `types` in lower case, empty for all.
     pub(super) fn list(&self, states: &BTreeSet<String>, types: &BTreeSet<String>) -> Answer {
         let wanted = |names: &BTreeSet<String>, name: &str| names.is_empty() || names.contains(&name.to_lowercase());

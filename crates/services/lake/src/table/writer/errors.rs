@@ -11,7 +11,7 @@ use crate::settings::OnError;
 use crate::table::staging::Staging;
 use crate::table::state::{Identity, Table};
 use crate::table::{Context, Job};
-use ottla_connector::skips::SkipShare;
+use ottla_host::skips::SkipShare;
 use std::sync::Arc;
 
 /// The property of an errors table with the name of its topic.

@@ -14,6 +14,7 @@ const REPORTED_FROM: u64 = 100;
 pub struct SkipShare {
     /// With the skipped ones.
     pub read: u64,
+    /// Left out, or written as dead letters.
     pub skipped: u64,
 }
 
@@ -26,6 +27,7 @@ pub struct RecentSkips {
 }
 
 impl RecentSkips {
+    /// Counts the records since the last call.
     pub fn add(&mut self, now_ms: i64, more: SkipShare) {
         if more == SkipShare::default() {
             return;
