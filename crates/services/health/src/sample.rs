@@ -67,7 +67,10 @@ pub(crate) fn facts(text: &str) -> Facts {
                 let reading = TimingsDescription::parse(&line.0[1..].join(" ").replace("; ", "\n"));
                 facts.brokers.last_mut().unwrap().timings = Some(Window::between(&Default::default(), &reading));
             }
-            "condition" => facts.brokers.last_mut().unwrap().condition = BrokerCondition::parse(&line.0[1..].join(" ")),
+            "condition" => {
+                facts.brokers.last_mut().unwrap().condition =
+                    BrokerCondition::parse(&line.0[1..].join(" ").replace(" + ", "\n"))
+            }
             "certificate" => {
                 let end = WallClock(facts.at.0 + line.number("left").unwrap());
                 facts.brokers.last_mut().unwrap().certificates.push((line.0[1].to_owned(), end));

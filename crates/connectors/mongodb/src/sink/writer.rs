@@ -171,7 +171,10 @@ impl PartitionWriter {
                 );
             }
             match fate {
-                Fate::Skip => batch.count(&SKIPPED, 1),
+                Fate::Skip => {
+                    ottla_connector::report_skipped(why);
+                    batch.count(&SKIPPED, 1);
+                }
                 Fate::Stop if batch.may_reject => {
                     let remedy = "Remove mongo.errors.tolerance=none to skip such records";
                     return Err(Fault::Stuck(format!("the target rejects offset {offset}: {why}. {remedy}")));

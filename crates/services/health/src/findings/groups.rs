@@ -41,6 +41,10 @@ pub(super) fn skipping(facts: &Facts, findings: &mut Vec<Finding>) {
         let Some(last) = own.last() else { continue };
         let skipped = own.iter().map(|it| it.share.skipped).fold(0, u64::saturating_add);
         let read = own.iter().map(|it| it.share.read).fold(0, u64::saturating_add);
+        // A single dead letter among processed records is what a queue is for.
+        if skipped == 1 && read > 1 {
+            continue;
+        }
         let what = format!("has given up {} of {}", exact(skipped.cast_signed()), counted(read, "recent record"));
         let evidence = format!("They are not delivered again. The last reason: {}.", last.reason);
         let command = format!("ottla share-groups --inspect --group {}", quoted(&group.name));

@@ -67,9 +67,11 @@ impl Step {
             Kind::QueryResultExpires => topic("Keep records longer", "/settings?name=retention.ms"),
             Kind::QueryMissing | Kind::QueryCatalogLost | Kind::QueryWaiting => to("See the connectors", "/connectors"),
             Kind::StateTopicExpires => own("See the topic"),
-            Kind::GroupBeyondEnd | Kind::GroupLosesLetters | Kind::GroupLate | Kind::GroupWithoutMembers => {
-                own("See the group")
-            }
+            Kind::GroupBeyondEnd
+            | Kind::GroupLosesLetters
+            | Kind::GroupSkips
+            | Kind::GroupLate
+            | Kind::GroupWithoutMembers => own("See the group"),
             Kind::GroupBehind => own("See the member"),
             Kind::GroupIdleMembers => own("See the members"),
             Kind::Job(JobKind::Backup | JobKind::Restore, _) => to("See the backups", "/~backups"),
