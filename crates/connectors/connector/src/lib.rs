@@ -40,6 +40,8 @@ pub use ottla_host::metric::{Metric, Unit};
 pub use ottla_host::setting::{Kind, Setting, Settings, Valid, Width};
 pub use ottla_host::settings;
 pub use plugin::Connector;
+#[doc(hidden)]
+pub use sink::IdentifiedPartition;
 pub use sink::{Batch, Sink, Writer};
 #[doc(hidden)]
 pub use source::Departure;

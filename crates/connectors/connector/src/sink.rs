@@ -11,6 +11,10 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
 
+/// A partition with the id of its topic, if the brokers have topic ids.
+#[doc(hidden)]
+pub type IdentifiedPartition = (TopicPartition, Option<[u8; 16]>);
+
 /// A system to write to. Each task opens one, and the task's writers share it.
 pub trait Sink: Sized + Send + Sync + 'static {
     /// Names and version.
@@ -29,6 +33,12 @@ pub trait Sink: Sized + Send + Sync + 'static {
 
     /// Connects without changing anything outside, because the validation of a config calls it, too.
     fn open(settings: Self::Settings) -> impl Future<Output = Done<Self>> + Send;
+
+    /// Names the partitions whose writers are opened next, so that a target can read their offsets in one request.
+    #[doc(hidden)]
+    fn prepare_writers(&self, _partitions: &[IdentifiedPartition]) -> impl Future<Output = Done> + Send {
+        async { Ok(()) }
+    }
 
     /// Opens a writer for one topic partition. Returns the next offset if the target stores it; it wins over the group's.
     fn write(&self, partition: &TopicPartition) -> impl Future<Output = Done<(Self::Writer, Option<i64>)>> + Send;

@@ -69,6 +69,23 @@ def bad_rows_become_dead_letters(bench: Bench) -> None:
     assert len(bench.values("dead")) == len(bad), bench.values("dead")
 
 
+def partitions_that_share_a_transaction_keep_their_own_fate(bench: Bench) -> None:
+    """With one connection, all partitions but the first wait for it. One has a bad row, and later one has lost its claim."""
+    def fill(numbers: range) -> None:
+        bench.send("wide", *((n, struct(n=n)) for n in numbers))
+        bench.wait_for_rows("select count(*), count(distinct n) from wide", [(numbers.stop - 1, numbers.stop - 1)])
+
+    bench.sql("create table wide (n int check (n <> 13))")
+    bench.node.tool("topics", "--create", "--topic", f"{bench.prefix}wide", "--partitions", "30")
+    bench.sink("wide", {"errors.tolerance": "all", "connection.pool.max_size": "1"})
+    fill(range(300))
+    fill(range(300, 600))
+    bench.sql(f"update ottla_connect_offsets set writer = 1 where topic = '{bench.prefix}wide' and kafka_partition = 17")
+    fill(range(600, 900))
+    assert f"{bench.prefix}wide-17: another writer has taken" in bench.worker.log.read_text()
+    assert bench.sql(f"select sum(next_offset) from ottla_connect_offsets where topic = '{bench.prefix}wide'") == [(900,)]
+
+
 def table_that_refuses_every_row_drains_no_topic(bench: Bench) -> None:
     bench.sql("create table closed (id int primary key, n int, constraint small check (n < 2))")
     bench.send("closed", *((n, struct(n=n)) for n in range(5)), (99, None))
@@ -211,5 +228,5 @@ STORIES = [
     two_writers_apply_each_record_once, frozen_writer_blocks_its_successor_only_for_a_while,
     changed_offsets_reach_the_target, user_of_a_java_connector_needs_no_further_privilege, bad_input_names_its_remedy,
     topic_that_is_made_anew_is_read_from_its_start, second_unique_index_merges_no_keys, generated_key_is_left_to_the_database,
-    restart_of_the_database_is_outlasted,
+    partitions_that_share_a_transaction_keep_their_own_fate, restart_of_the_database_is_outlasted,
 ]

@@ -22,6 +22,7 @@ use super::job::Job;
 use crate::config::clients::Role;
 use crate::config::rows::SinkSettings;
 use crate::{Batch, Done, Fault, TopicPartition};
+use futures_util::future::try_join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use guard::Guard;
 use inbox::Inbox;
@@ -32,7 +33,7 @@ use ottla_connector::plugin::{AnySink, AnyWriter};
 use ottla_connector::waits;
 use ottla_host::{BoxFuture, CollectTree, Monotonic};
 use ottla_wire::{ErrorCode, Uuid};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use subscription::Subscription;
@@ -41,6 +42,8 @@ use subscription::Subscription;
 const IDLE_FETCH_WAIT: Duration = Duration::from_secs(10);
 /// The responses into which a limit on fetched bytes is divided. The records of one paused partition keep their whole response.
 const FETCHES_AHEAD: usize = 16;
+/// The topics whose ids are requested at one time.
+const LOOKUPS_MAX: usize = 100;
 
 struct SinkTask<'a> {
     attempt: &'a Attempt<'a>,
@@ -208,12 +211,9 @@ impl SinkTask<'_> {
     async fn open(&mut self, places: Partitions, otherwise: Option<Start>) -> Done {
         // Puts are not polled meanwhile, and one of them may hold a connection that `write` needs.
         self.drain().await?;
-        let mut topics = BTreeMap::new();
         let mut committed = Box::pin(self.consumer.committed(&places)).await?;
+        let topics = Box::pin(self.prepare(&places)).await?;
         for place in places {
-            if !topics.contains_key(&place.topic) {
-                topics.insert(place.topic.clone(), Box::pin(self.identify(&place.topic)).await?);
-            }
             let TopicIds { consumed, current } = topics[&place.topic];
             if self.lanes.remove(&place).is_some_and(|old| old.is_paused || old.waiting.is_some()) {
                 self.consumer.resume(&[place.clone()].into());
@@ -239,6 +239,22 @@ impl SinkTask<'_> {
             self.lanes.insert(place, lane);
         }
         Ok(())
+    }
+
+    /// Returns the ids of the topics, and tells the sink which writers follow.
+    async fn prepare(&mut self, places: &Partitions) -> Done<BTreeMap<String, TopicIds>> {
+        let names: BTreeSet<&String> = places.iter().map(|place| &place.topic).collect_tree();
+        let mut topics = BTreeMap::new();
+        for some in Vec::from_iter(names).chunks(LOOKUPS_MAX) {
+            let ids = try_join_all(some.iter().map(|name| self.identify(name)).collect::<Vec<_>>()).await?;
+            topics.extend(some.iter().copied().cloned().zip(ids));
+        }
+        let id = |place: &TopicPartition| Some(topics[&place.topic].current).filter(|id| *id != Uuid::ZERO);
+        let identified = Vec::from_iter(places.iter().map(|place| (place.clone(), id(place).map(|id| id.0))));
+        if !identified.is_empty() {
+            self.attempt.job.call("write", self.sink.prepare_writers(&identified)).await?;
+        }
+        Ok(topics)
     }
 
     /// Asks a broker, because with an outdated id a target would discard the offset that another task has stored.

@@ -115,6 +115,11 @@ pub trait AnySink: Send + Sync {
     /// The id is None if the brokers have no topic ids.
     fn write<'a>(&'a self, partition: &'a TopicPartition, topic_id: Option<Uuid>) -> BoxFuture<'a, Done<OpenWriter>>;
 
+    /// Calls [`crate::Sink::prepare_writers`].
+    fn prepare_writers<'a>(&'a self, _partitions: &'a [crate::IdentifiedPartition]) -> BoxFuture<'a, Done> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Returns [`crate::Sink::FETCH_AHEAD_BYTES`].
     fn fetch_ahead_bytes(&self) -> Option<usize> {
         None

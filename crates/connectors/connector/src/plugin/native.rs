@@ -141,6 +141,10 @@ impl<S: Sink> AnySink for S {
         S::FETCH_AHEAD_BYTES
     }
 
+    fn prepare_writers<'a>(&'a self, partitions: &'a [crate::IdentifiedPartition]) -> BoxFuture<'a, Done> {
+        Box::pin(Sink::prepare_writers(self, partitions))
+    }
+
     fn write<'a>(&'a self, partition: &'a TopicPartition, topic_id: Option<Uuid>) -> BoxFuture<'a, Done<OpenWriter>> {
         Box::pin(async move {
             let (writer, next) = match topic_id {

@@ -27,15 +27,24 @@ impl Pool {
         Ok(Pool { url, idle, permits: Semaphore::new(sessions_max) })
     }
 
-    /// Returns a session. One that the server has closed meanwhile is replaced.
+    /// Returns a session.
     pub(crate) async fn take(&self) -> Done<Lease<'_>> {
+        self.lease(self.permit().await?).await
+    }
+
+    /// Waits until a session is free. Dropping the future has no effect.
+    pub(crate) async fn permit(&self) -> Done<SemaphorePermit<'_>> {
         let reason = || {
             let endpoint = &self.url.endpoint;
             format!(
                 "the task waits for one of its connections to {endpoint}, which are all in use. Raise connection.pool.max_size"
             )
         };
-        let permit = awaiting(reason, self.permits.acquire()).await?;
+        Ok(awaiting(reason, self.permits.acquire()).await?)
+    }
+
+    /// Returns the session for a permit. One that the server has closed meanwhile is replaced.
+    pub(crate) async fn lease<'a>(&'a self, permit: SemaphorePermit<'a>) -> Done<Lease<'a>> {
         let idle = self.idle.lock().await.pop();
         if let Some(mut session) = idle
             && let Some(Ok(_)) = host().within(self.url.endpoint.connect_timeout, session.execute("SELECT 1")).await

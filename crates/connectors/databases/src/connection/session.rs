@@ -114,10 +114,10 @@ impl Session {
         Ok(Rows { result, endpoint })
     }
 
-    /// Returns the first `N` columns of a small result. Null is the empty text.
+    /// Returns the first `N` columns of the small results of all statements. Null is the empty text.
     pub(crate) async fn texts<const N: usize>(&mut self, sql: &str) -> Result<Vec<[String; N]>, Failure> {
         let (mut rows, mut all) = (self.stream(sql).await?, Vec::new());
-        while let Some(row) = rows.next().await? {
+        while let Some(row) = rows.next_of_any().await? {
             all.push(std::array::from_fn(|at| String::from_utf8_lossy(row.get(at).unwrap_or_default()).into_owned()));
         }
         Ok(all)
@@ -137,6 +137,16 @@ impl Rows<'_> {
                 Ok(row.map_err(|error| Failure::of_mysql(endpoint, &error))?.map(TextRow::MySql))
             }
         }
+    }
+
+    /// MySQL's driver ends the rows after each statement, and reports the error of the last one only to a further call.
+    async fn next_of_any(&mut self) -> Result<Option<TextRow>, Failure> {
+        while matches!(&self.result, Arriving::MySql(result) if !result.is_empty()) {
+            if let Some(row) = self.next().await? {
+                return Ok(Some(row));
+            }
+        }
+        self.next().await
     }
 }
 

@@ -9,8 +9,10 @@ mod offsets;
 mod settings;
 mod statements;
 mod table;
+mod target;
 #[cfg(test)]
 mod tests;
+mod transaction;
 mod unavailable;
 mod writer;
 
@@ -19,10 +21,13 @@ pub(crate) use settings::{Confluent, Debezium, OFFSETS_TABLE, POOL_NAMES};
 use crate::connection::{Cause, Configured, Pool, Session, Url};
 use name::TableName;
 use offsets::{Claim, Offsets};
-use ottla_connector::{About, Done, Fault, Properties, Settings, Sink, TopicPartition};
+use ottla_connector::{About, Done, Fault, IdentifiedPartition, Properties, Settings, Sink, TopicPartition};
 use settings::{Mode, Options};
+use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::sync::Arc;
+use target::SinkTarget;
+use tokio::sync::Mutex;
 use writer::TableWriter;
 
 const APPLICATION: &str = "ottla-table-sink";
@@ -52,9 +57,10 @@ impl Original for Debezium {
 }
 
 pub(crate) struct TableSink<O> {
-    options: Arc<Options>,
-    pool: Arc<Pool>,
+    target: Arc<SinkTarget>,
     offsets: Option<Offsets>,
+    /// The claims for the writers that are opened next. None stands for a target that stores no offsets. Lock order: a leaf.
+    claims: Mutex<BTreeMap<IdentifiedPartition, Option<Claim>>>,
     requires_exactly_once: bool,
     original: PhantomData<O>,
 }
@@ -69,10 +75,15 @@ impl<O: Original> Sink for TableSink<O> {
     async fn open(Configured { rows, given }: Configured<O>) -> Done<Self> {
         let (options, url): (Options, _) = (rows.try_into()?, Url::read(&given, APPLICATION)?);
         let offsets = offsets(&options, &url, &given);
-        let pool = Arc::new(Pool::open(url, options.sessions_max).await?);
+        let pool = Pool::open(url, options.sessions_max).await?;
         let requires_exactly_once =
             given.get("exactly.once.support").is_some_and(|level| level.trim().eq_ignore_ascii_case("required"));
-        Ok(TableSink { options: Arc::new(options), pool, offsets, requires_exactly_once, original: PhantomData })
+        let target = Arc::new(SinkTarget::new(options, pool));
+        Ok(TableSink { target, offsets, claims: Mutex::default(), requires_exactly_once, original: PhantomData })
+    }
+
+    async fn prepare_writers(&self, partitions: &[IdentifiedPartition]) -> Done {
+        self.claim(partitions).await
     }
 
     async fn write(&self, partition: &TopicPartition) -> Done<(TableWriter, Option<i64>)> {
@@ -88,7 +99,7 @@ impl<O: Original> Sink for TableSink<O> {
     }
 
     fn is_exactly_once(&self) -> bool {
-        self.offsets.is_some() || self.options.mode != Mode::Insert
+        self.offsets.is_some() || self.target.options.mode != Mode::Insert
     }
 
     async fn forget(Configured { rows, given }: Configured<O>, partitions: Option<&[TopicPartition]>) -> Done {
@@ -108,19 +119,30 @@ fn offsets(options: &Options, url: &Url, given: &Properties) -> Option<Offsets> 
 
 impl<O> TableSink<O> {
     async fn writer(&self, partition: &TopicPartition, topic_id: Option<[u8; 16]>) -> Done<(TableWriter, Option<i64>)> {
-        let claim = Box::pin(self.claim(partition, topic_id)).await?;
+        let place = (partition.clone(), topic_id);
+        if !self.claims.lock().await.contains_key(&place) {
+            self.claim(std::slice::from_ref(&place)).await?;
+        }
+        let claim = self.claims.lock().await.remove(&place).expect("the partition was claimed");
         let next = claim.as_ref().and_then(|claim| claim.next);
-        Ok((TableWriter::new(self.options.clone(), self.pool.clone(), claim), next))
+        Ok((TableWriter::new(self.target.clone(), claim), next))
+    }
+
+    async fn claim(&self, places: &[IdentifiedPartition]) -> Done {
+        self.target.forget_shapes().await;
+        let mut claims = Box::pin(self.claims_of(places)).await?.into_iter();
+        self.claims.lock().await.extend(places.iter().map(|place| (place.clone(), claims.next())));
+        Ok(())
     }
 
     /// The user of a Java connector may lack the privileges for the table of offsets. The sink then works as Java's does.
-    async fn claim(&self, partition: &TopicPartition, topic_id: Option<[u8; 16]>) -> Done<Option<Claim>> {
-        let Some(offsets) = &self.offsets else { return Ok(None) };
-        let mut session = self.pool.take().await?;
-        let claimed = offsets.claim(&mut session, partition, topic_id).await;
+    async fn claims_of(&self, places: &[IdentifiedPartition]) -> Done<Vec<Claim>> {
+        let Some(offsets) = &self.offsets else { return Ok(Vec::new()) };
+        let mut session = self.target.pool.take().await?;
+        let claimed = offsets.claim(&mut session, places).await;
         session.release().await;
         let failure = match claimed {
-            Ok(claim) => return Ok(Some(claim)),
+            Ok(claims) => return Ok(claims),
             Err(failure) => failure,
         };
         let remedy = format!("Change offsets.table, or run this and GRANT ALL on the table: {}", offsets.definition());
@@ -130,7 +152,7 @@ impl<O> TableSink<O> {
         if self.requires_exactly_once {
             return Err(Fault::Stuck(format!("cannot store offsets: {}. {remedy}", failure.message)));
         }
-        tracing::warn!(%partition, error = failure.message, remedy, "offsets are not stored, so a crash can repeat rows");
-        Ok(None)
+        tracing::warn!(error = failure.message, remedy, "offsets are not stored, so a crash can repeat rows");
+        Ok(Vec::new())
     }
 }

@@ -10,10 +10,12 @@
 
 use super::table::describe;
 use crate::connection::{Cause, Dialect, Failure, Session};
-use ottla_connector::{Done, Fault, TopicPartition, host};
+use ottla_connector::{Done, IdentifiedPartition, TopicPartition, host};
 
 /// The tokens with one mark are so many neighbouring numbers.
 const TOKENS_PER_MARK: i64 = 1 << 32;
+/// The most partitions that one request claims.
+const CLAIMS_MAX: usize = 500;
 
 /// The offsets of one connector.
 pub(super) struct Offsets {
@@ -25,6 +27,7 @@ pub(super) struct Offsets {
 
 /// A writer's hold on the row of its partition.
 pub(super) struct Claim {
+    dialect: Dialect,
     table: String,
     /// Matches the row while it has this writer's token.
     condition: String,
@@ -46,18 +49,45 @@ impl Offsets {
         )
     }
 
-    /// Fences earlier writers of a partition and reads its offset. Creates the table if it is missing.
+    /// Fences earlier writers of partitions and reads their offsets, in their order. Creates the table if it is missing.
     pub(super) async fn claim(
         &self,
         session: &mut Session,
-        place: &TopicPartition,
-        topic_id: Option<[u8; 16]>,
-    ) -> Result<Claim, Failure> {
+        places: &[IdentifiedPartition],
+    ) -> Result<Vec<Claim>, Failure> {
         let table = &self.table;
-        let first = topic_id.map_or(0, first_token);
-        let token = first + host().chance.below("table sink", TOKENS_PER_MARK.cast_unsigned()).cast_signed();
+        if describe(session, table).await?.columns.is_empty()
+            && let Err(failure) = session.execute(&self.definition()).await
+            // Another task may have created it at the same time.
+            && describe(session, table).await?.columns.is_empty()
+        {
+            return Err(failure);
+        }
+        let mut claims = Vec::with_capacity(places.len());
+        for some in places.chunks(CLAIMS_MAX) {
+            let mut statements = Vec::new();
+            for (place, topic_id) in some {
+                let random = host().chance.below("table sink", TOKENS_PER_MARK.cast_unsigned()).cast_signed();
+                let token = topic_id.map_or(0, first_token) + random;
+                let condition = format!("{} AND writer = {token}", self.condition(Some(place)));
+                statements.push(self.fence(place, token, *topic_id));
+                statements.push(format!("SELECT {}, next_offset FROM {table} WHERE {condition}", claims.len()));
+                claims.push(Claim { dialect: self.dialect, table: table.clone(), condition, next: None });
+            }
+            for [at, next] in session.texts(&statements.join("; ")).await? {
+                if let Some(claim) = at.parse().ok().and_then(|at: usize| claims.get_mut(at)) {
+                    claim.next = next.parse().ok();
+                }
+            }
+        }
+        Ok(claims)
+    }
+
+    /// Returns the statement that puts a token into the row of a partition.
+    fn fence(&self, place: &TopicPartition, token: i64, topic_id: Option<[u8; 16]>) -> String {
+        let table = &self.table;
         // MySQL assigns from left to right, so this must precede the new token.
-        let discard = topic_id.map(|_| {
+        let discard = topic_id.map(first_token).map(|first| {
             let last = first + (TOKENS_PER_MARK - 1);
             format!(
                 "next_offset = CASE WHEN {table}.writer >= 0 OR {table}.writer BETWEEN {first} AND {last} \
@@ -69,29 +99,20 @@ impl Offsets {
             Dialect::MySql => "DUPLICATE KEY UPDATE",
         };
         let (connector, topic) = (self.dialect.literal(&self.connector), self.dialect.literal(&place.topic));
-        let fence = format!(
+        format!(
             "INSERT INTO {table} (connector, topic, kafka_partition, writer) VALUES ({connector}, {topic}, {}, {token}) \
              ON {conflict} {}writer = {token}",
             place.partition,
             discard.unwrap_or_default()
-        );
-        if describe(session, table).await?.columns.is_empty()
-            && let Err(failure) = session.execute(&self.definition()).await
-            // Another task may have created it at the same time.
-            && describe(session, table).await?.columns.is_empty()
-        {
-            return Err(failure);
-        }
-        session.execute(&fence).await?;
-        let condition = format!("{} AND writer = {token}", self.condition(Some(place)));
-        let stored = session.texts(&format!("SELECT next_offset FROM {table} WHERE {condition}")).await?;
-        Ok(Claim { table: table.clone(), condition, next: stored.first().and_then(|[next]| next.parse().ok()) })
+        )
     }
 
     /// Deletes the offsets of these partitions, or of all.
     pub(super) async fn forget(&self, session: &mut Session, places: Option<&[TopicPartition]>) -> Done {
-        for place in places.map_or(vec![None], |places| places.iter().map(Some).collect()) {
-            match session.execute(&format!("DELETE FROM {} WHERE {}", self.table, self.condition(place))).await {
+        let delete = |place| format!("DELETE FROM {} WHERE {}", self.table, self.condition(place));
+        let deletes = places.map_or_else(|| vec![delete(None)], |places| places.iter().map(Some).map(delete).collect());
+        for some in deletes.chunks(CLAIMS_MAX) {
+            match session.texts::<0>(&some.join("; ")).await {
                 // Writers do not use a table that they cannot read.
                 Err(failure)
                     if matches!(failure.cause, Cause::NoTable | Cause::Privilege)
@@ -122,16 +143,13 @@ fn first_token(topic_id: [u8; 16]) -> i64 {
 }
 
 impl Claim {
-    /// Stores the offset in the open transaction, and locks the row until its end.
-    pub(super) async fn advance(&self, session: &mut Session, next: i64) -> Result<Done, Failure> {
-        let matched = session
-            .execute(&format!("UPDATE {} SET next_offset = {next} WHERE {}", self.table, self.condition))
-            .await?;
-        Ok(if matched == 1 {
-            Ok(())
-        } else {
-            Err(Fault::Retry(format!("another writer has taken the partition over in {}", self.table)))
-        })
+    /// Returns the statements that store the offset and lock its row. They return a row with 1 unless the writer is fenced.
+    pub(super) fn advance(&self, next: i64) -> String {
+        let matched = match self.dialect {
+            Dialect::Postgres => " RETURNING 1",
+            Dialect::MySql => "; SELECT ROW_COUNT()",
+        };
+        format!("UPDATE {} SET next_offset = {next} WHERE {}{matched}", self.table, self.condition)
     }
 }
 

@@ -38,7 +38,7 @@ const PLACEHOLDER: Setting =
         .doc("A value that stands for an unchanged large value. An upsert or update leaves its column as it is.");
 const SESSIONS: Setting = Setting::new("connection.pool.max_size", Kind::Int, "4")
     .valid(Valid::Between(1, 1000))
-    .doc("Most connections of a task. Each partition uses one while it writes.");
+    .doc("Most connections of a task. Partitions that wait for one share a transaction.");
 const KEY_FIELDS: &str =
     "Fields of the primary key; by default all. For a primitive key and for the mode kafka, the names of the columns.";
 const ROWS: &str = "Most rows in one statement.";

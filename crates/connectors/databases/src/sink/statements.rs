@@ -2,7 +2,7 @@
 
 use super::change::{Action, Change, groups};
 use super::literal::Literals;
-use super::settings::Mode;
+use super::settings::{Mode, Options};
 use super::table::{Access, Column, Shape};
 use crate::connection::Dialect;
 use ottla_host::CollectTree;
@@ -11,39 +11,48 @@ use std::collections::BTreeSet;
 /// A text ends at the first row behind so many bytes. MySQL's `max_allowed_packet` is at least four times as large by default.
 const TEXT_BYTES: usize = 512 << 10;
 
-pub(super) enum Step<'a> {
-    /// One or more statements.
-    Apply(String),
-    /// Counts the rows that patches or a move have met. Such a change cannot create its row.
-    Count { query: String, expected: usize, first: &'a Change },
+/// Statements that go to the server together.
+pub(super) struct SqlRequest<'a> {
+    pub(super) text: String,
+    /// One for each row that the statements return.
+    pub(super) counts: Vec<RowCount<'a>>,
 }
 
-/// Returns the steps that apply the changes.
-pub(super) fn steps<'a>(literals: Literals<'_>, changes: &'a [Change]) -> Vec<Step<'a>> {
-    let mut script = Script { dialect: literals.dialect, mode: literals.options.mode, steps: Vec::new() };
-    for group in groups(literals.options, changes) {
-        let mut bytes = 0;
-        for rows in group.split_inclusive(|change| {
-            bytes = if bytes > TEXT_BYTES { 0 } else { bytes } + change.literals.len();
-            bytes > TEXT_BYTES
-        }) {
-            script.add(rows);
-        }
-    }
-    script.steps
+/// Counts the rows that patches or a move have met. Such a change cannot create its row.
+pub(super) struct RowCount<'a> {
+    pub(super) expected: usize,
+    pub(super) first: &'a Change,
 }
 
-struct Script<'a> {
+/// Statements in as few requests as their size allows.
+pub(super) struct Script<'a> {
+    options: &'a Options,
     dialect: Dialect,
-    mode: Mode,
-    steps: Vec<Step<'a>>,
+    pub(super) requests: Vec<SqlRequest<'a>>,
 }
 
 impl<'a> Script<'a> {
+    pub(super) fn new(Literals { dialect, options }: Literals<'a>) -> Script<'a> {
+        Script { options, dialect, requests: Vec::new() }
+    }
+
+    /// Adds the statements that apply changes of one partition.
+    pub(super) fn add_changes(&mut self, changes: &'a [Change]) {
+        for group in groups(self.options, changes) {
+            let mut bytes = 0;
+            for rows in group.split_inclusive(|change| {
+                bytes = if bytes > TEXT_BYTES { 0 } else { bytes } + change.literals.len();
+                bytes > TEXT_BYTES
+            }) {
+                self.add(rows);
+            }
+        }
+    }
+
     fn add(&mut self, rows: &[&'a Change]) {
         let Some(first) = rows.first() else { return };
         let shape = &*first.shape;
-        match (first.action, self.mode, self.dialect) {
+        match (first.action, self.options.mode, self.dialect) {
             // MySQL's TRUNCATE would commit the transaction.
             (Action::Truncate, ..) => self.push(format!("DELETE FROM {}", shape.table)),
             (Action::Delete, ..) => self.push(self.delete(shape, rows)),
@@ -54,17 +63,20 @@ impl<'a> Script<'a> {
             }
             (Action::Write | Action::Patch | Action::Move, ..) => {
                 rows.iter().for_each(|row| self.patch(row));
-                if self.mode == Mode::Upsert {
+                if self.options.mode == Mode::Upsert {
                     self.count(rows);
                 }
             }
         }
     }
 
-    fn push(&mut self, statement: String) {
-        match self.steps.last_mut() {
-            Some(Step::Apply(text)) if text.len() + statement.len() < TEXT_BYTES => text.extend([";", &statement]),
-            _ => self.steps.push(Step::Apply(statement)),
+    /// Adds statements, in a new request if the last one is full.
+    pub(super) fn push(&mut self, statement: String) {
+        match self.requests.last_mut() {
+            Some(SqlRequest { text, .. }) if text.len() + statement.len() < TEXT_BYTES => {
+                text.extend([";", &statement])
+            }
+            _ => self.requests.push(SqlRequest { text: statement, counts: Vec::new() }),
         }
     }
 
@@ -149,7 +161,8 @@ impl<'a> Script<'a> {
             }
             Dialect::MySql => format!("SELECT count(*) FROM {table} WHERE ({names}) IN ({keys})"),
         };
-        self.steps.push(Step::Count { query, expected, first });
+        self.push(query);
+        self.requests.last_mut().expect("the query is in a request").counts.push(RowCount { expected, first });
     }
 
     /// Returns the condition for the key of one change. PostgreSQL would compare a `real` with a bare 0.1 as a double.

@@ -4,7 +4,7 @@ use super::literal::{Conversion, Literals, Target};
 use super::meaning::Meaning;
 use super::name::TableName;
 use super::settings::Options;
-use super::statements::{Step, steps};
+use super::statements::Script;
 use super::table::{Access, Found, FoundColumn, Shape, Table};
 use super::unavailable::{Placeholder, departure, departure_length};
 use super::{Confluent, Debezium, Original};
@@ -86,11 +86,14 @@ fn sql(dialect: Dialect, settings: &str, records: &str) -> String {
 }
 
 fn script(literals: Literals<'_>, changes: &[Change]) -> String {
-    let text = |step| match step {
-        Step::Apply(text) => text,
-        Step::Count { expected, .. } => format!("expect {expected}"),
+    let mut script = Script::new(literals);
+    script.add_changes(changes);
+    let [request] = &script.requests[..] else { panic!("{} requests", script.requests.len()) };
+    let mut counts = request.counts.iter().map(|count| format!("expect {}", count.expected));
+    let text = |statement: &str| {
+        if statement.starts_with("SELECT count") { counts.next().unwrap() } else { statement.to_owned() }
     };
-    steps(literals, changes).into_iter().map(text).collect::<Vec<_>>().join(";").replace(['"', '`'], "")
+    request.text.split(';').map(text).collect::<Vec<_>>().join(";").replace(['"', '`'], "")
 }
 
 #[test]

@@ -2,13 +2,15 @@
 
 use super::change::{Action, Change};
 use super::event::{Event, Operation, Signature};
-use super::literal::Literals;
 use super::offsets::Claim;
-use super::settings::{Mode, Options};
-use super::statements::{self, Step};
+use super::settings::Mode;
+use super::statements::Script;
 use super::table::{Shape, Table};
+use super::target::{SHAPES_MAX, SinkTarget};
+use super::transaction::TransactionScope::OnePartition;
+use super::transaction::{Setback, apply};
 use super::unavailable::{departure, departure_length};
-use crate::connection::{Cause, Dialect, Failure, Pool, Session};
+use crate::connection::{Cause, Dialect, Failure, Lease, Session};
 use ottla_connector::data::BadRecord;
 use ottla_connector::refusals::{Effect, Refusals};
 use ottla_connector::{Batch, Done, Fault, Record, Writer, host, sleep};
@@ -19,16 +21,12 @@ use std::time::Duration;
 const ATTEMPTS_MAX: u64 = 8;
 /// The search for bad rows stops at so many, so that a call stays short. The next call finds the others.
 const REJECTED_MAX: usize = 100;
-const SHAPES_MAX: usize = 256;
 /// A delete waits for so many empty batches, a second each. Then the create of the new key is in another partition.
 const QUIET_PUTS_MAX: u8 = 3;
-const NO_OLD_ROW: &str = "the row has got a new key and lacks an unchanged large value, which no old row supplies. \
-    That needs delete.enabled=true and a topic with one partition, or REPLICA IDENTITY FULL or binlog_row_image=FULL at the source";
 const OTHER_KEY: &str = "a row with another key has the same values in a unique index";
 
 pub(crate) struct TableWriter {
-    options: Arc<Options>,
-    pool: Arc<Pool>,
+    target: Arc<SinkTarget>,
     /// None if the target stores no offsets.
     claim: Option<Claim>,
     /// None stands for a table that is not created yet.
@@ -71,20 +69,6 @@ impl Progress<'_> {
     }
 }
 
-/// Why a transaction has not committed.
-enum Setback {
-    Failed(Failure),
-    Fenced(Fault),
-    /// The offsets of bad records with the reasons.
-    Rejected(Vec<(i64, String)>),
-}
-
-impl From<Failure> for Setback {
-    fn from(failure: Failure) -> Setback {
-        Setback::Failed(failure)
-    }
-}
-
 impl Writer for TableWriter {
     async fn put(&mut self, batch: &mut Batch) -> Done<i64> {
         let held = std::mem::take(&mut self.held);
@@ -95,7 +79,7 @@ impl Writer for TableWriter {
         let stored = batch.refusals.cap(next);
         let is_stored = now.is_empty() && self.claim.as_ref().is_none_or(|claim| claim.next.unwrap_or(0) == stored);
         let mut progress = Progress { next, refusals: &mut batch.refusals };
-        let rejected = if is_stored { Vec::new() } else { self.commit(now, &mut progress).await? };
+        let rejected = if is_stored { Vec::new() } else { Box::pin(self.commit(now, &mut progress)).await? };
         if rejected.is_empty() {
             self.has_begun |= !records.is_empty();
             self.held = later.iter().copied().cloned().collect();
@@ -114,45 +98,48 @@ impl Writer for TableWriter {
 }
 
 impl TableWriter {
-    pub(super) fn new(options: Arc<Options>, pool: Arc<Pool>, claim: Option<Claim>) -> TableWriter {
-        TableWriter { options, pool, claim, shapes: Vec::new(), held: Vec::new(), quiet_puts: 0, has_begun: false }
+    pub(super) fn new(target: Arc<SinkTarget>, claim: Option<Claim>) -> TableWriter {
+        TableWriter { target, claim, shapes: Vec::new(), held: Vec::new(), quiet_puts: 0, has_begun: false }
     }
 
     /// Returns how many records at the end wait for the create of their row's new key.
     fn waiting_length(&self, records: &[&(i64, Record)]) -> usize {
         let length = departure_length(records);
         let is_all_so_far = !self.has_begun && length == records.len();
-        let can_move = self.options.mode == Mode::Upsert && self.options.deletes;
+        let can_move = self.target.options.mode == Mode::Upsert && self.target.options.deletes;
         if can_move && !is_all_so_far && self.quiet_puts < QUIET_PUTS_MAX { length } else { 0 }
     }
 
     /// Stores all records with the next offset, or stores nothing and returns bad records.
     async fn commit(&mut self, records: &[&(i64, Record)], progress: &mut Progress<'_>) -> Done<Vec<(i64, String)>> {
-        let pool = self.pool.clone();
-        let mut session = pool.take().await?;
-        let rejected = Box::pin(self.store(&mut session, records, progress)).await?;
-        session.release().await;
-        Ok(rejected)
-    }
-
-    async fn store(
-        &mut self,
-        session: &mut Session,
-        records: &[&(i64, Record)],
-        progress: &mut Progress<'_>,
-    ) -> Done<Vec<(i64, String)>> {
+        let target = self.target.clone();
         let (mut care, mut attempts) = (Care::Usual, 0);
         loop {
-            let (changes, rejected) = self.changes(session, records).await?;
+            let (changes, rejected) = self.changes(records).await?;
             if !rejected.is_empty() {
                 return Ok(rejected);
             }
-            let failure = match self.transact(session, &changes, progress, care).await {
-                Ok(()) => return Ok(Vec::new()),
-                Err(Setback::Fenced(fault)) => return Err(fault),
-                Err(Setback::Rejected(rejected)) => {
-                    return end(session, "ROLLBACK").await.map(|()| rejected).map_err(Fault::from);
+            let changes = Arc::new(changes);
+            let next = progress.stored(&changes);
+            let advance = self.claim.as_ref().map(|claim| claim.advance(next));
+            let session = if attempts == 0 {
+                target.share(&changes, advance.clone()).await?
+            } else {
+                Some(target.pool.take().await?)
+            };
+            let Some(mut session) = session else {
+                self.note_commit(next, &changes, progress);
+                return Ok(Vec::new());
+            };
+            let result = Box::pin(self.transact(&mut session, (advance.as_deref(), &changes), progress, care)).await;
+            let failure = match result {
+                Ok(()) => {
+                    session.release().await;
+                    self.note_commit(next, &changes, progress);
+                    return Ok(Vec::new());
                 }
+                Err(Setback::Fenced) => return Err(self.fenced()),
+                Err(Setback::Rejected(rejected)) => return roll_back(session).await.map(|()| rejected),
                 Err(Setback::Failed(failure)) => failure,
             };
             attempts += 1;
@@ -162,38 +149,40 @@ impl TableWriter {
                 (Cause::Row, Care::Fresh) => Care::Sifting,
                 _ => return Err(self.fault(failure)),
             };
-            end(session, "ROLLBACK").await?;
+            roll_back(session).await?;
             if failure.cause == Cause::Conflict {
                 sleep(Duration::from_millis(host().chance.below("table sink", 20 * attempts))).await;
             } else {
                 self.shapes.clear();
+                target.forget_shapes().await;
             }
         }
+    }
+
+    fn note_commit(&mut self, next: i64, changes: &[Change], progress: &mut Progress<'_>) {
+        self.claim.iter_mut().for_each(|claim| claim.next = Some(next));
+        progress.note_accepted(changes);
+    }
+
+    fn fenced(&self) -> Fault {
+        Fault::Retry(format!("another writer has taken the partition over in {}", self.target.options.offsets_table))
     }
 
     fn fault(&self, failure: Failure) -> Fault {
         let remedy = format!(
             "Make the table fit the records, with a unique index on the key that {} names",
-            self.options.class.words().key
+            self.target.options.class.words().key
         );
         failure.with_remedy("write the records", &remedy)
     }
 
-    fn literals(&self) -> Literals<'_> {
-        Literals { dialect: self.pool.url.dialect, options: &self.options }
-    }
-
     /// Converts the records. Tables are created here, because that would end a transaction of MySQL.
-    async fn changes(
-        &mut self,
-        session: &mut Session,
-        records: &[&(i64, Record)],
-    ) -> Done<(Vec<Change>, Vec<(i64, String)>)> {
+    async fn changes(&mut self, records: &[&(i64, Record)]) -> Done<(Vec<Change>, Vec<(i64, String)>)> {
         let (mut changes, mut rejected) = (Vec::with_capacity(records.len()), Vec::new());
         self.shapes.retain(|(_, shape)| shape.is_some());
         for (at, (offset, record)) in records.iter().enumerate() {
-            let change = match Event::of(&self.options, *offset, record) {
-                Ok(Some(event)) => self.change(session, *offset, &event).await?,
+            let change = match Event::of(&self.target.options, *offset, record) {
+                Ok(Some(event)) => self.change(*offset, &event).await?,
                 Ok(None) => Ok(None),
                 Err(bad) => Err(bad),
             };
@@ -211,31 +200,45 @@ impl TableWriter {
         Ok((changes, rejected))
     }
 
-    async fn change(
-        &mut self,
-        session: &mut Session,
-        offset: i64,
-        event: &Event<'_>,
-    ) -> Done<Result<Option<Change>, BadRecord>> {
+    async fn change(&mut self, offset: i64, event: &Event<'_>) -> Done<Result<Option<Change>, BadRecord>> {
         let shape = match self.shapes.iter().rfind(|(signature, _)| event.has(signature)) {
             Some((_, Some(shape))) => Some(shape.clone()),
             Some((_, None)) if event.operation != Operation::Write => None,
             _ => match self.table(event) {
                 Ok(table) => {
-                    let shape = Box::pin(table.prepare(session, event.operation)).await?.map(Arc::new);
+                    let shape = Box::pin(self.find_shape(table, event)).await?;
                     self.remember(event.signature(), shape.clone());
                     shape
                 }
                 Err(bad) => return Ok(Err(bad)),
             },
         };
-        Ok(shape.map(|shape| Change::new(self.literals(), offset, event, shape)).transpose())
+        Ok(shape.map(|shape| Change::new(self.target.literals(), offset, event, shape)).transpose())
+    }
+
+    /// Another writer may describe the table while this one waits for a session.
+    async fn find_shape(&self, table: Table<'_>, event: &Event<'_>) -> Done<Option<Arc<Shape>>> {
+        let target = &self.target;
+        if let Some(shape) = target.known_shape(event).await {
+            return Ok(Some(shape));
+        }
+        let permit = target.pool.permit().await?;
+        if let Some(shape) = target.known_shape(event).await {
+            return Ok(Some(shape));
+        }
+        let mut session = target.pool.lease(permit).await?;
+        let shape = table.prepare(&mut session, event.operation).await?.map(Arc::new);
+        if let Some(shape) = &shape {
+            target.remember_shape(event.signature(), shape.clone()).await;
+        }
+        session.release().await;
+        Ok(shape)
     }
 
     fn table(&self, event: &Event<'_>) -> Result<Table<'_>, BadRecord> {
-        let literals = self.literals();
-        let name = event.table(&self.options).sql(literals.dialect, &self.options);
-        let fields = event.fields(&self.options)?;
+        let literals = self.target.literals();
+        let name = event.table(&self.target.options).sql(literals.dialect, &self.target.options);
+        let fields = event.fields(&self.target.options)?;
         if name.contains('\0') || fields.iter().any(|field| field.name.is_empty() || field.name.contains('\0')) {
             return Err(BadRecord("the name of the table or of a field is empty or holds the character NUL".into()));
         }
@@ -251,93 +254,63 @@ impl TableWriter {
         self.shapes.push((signature, shape));
     }
 
+    /// `advance` are the statements that store the offset of the changes.
     async fn transact(
-        &mut self,
+        &self,
         session: &mut Session,
-        changes: &[Change],
+        (advance, changes): (Option<&str>, &[Change]),
         progress: &mut Progress<'_>,
         care: Care,
     ) -> Result<(), Setback> {
-        // The server ends the transaction of a frozen worker after 30 s, because its locks would block its successor.
-        let begin = match session.dialect() {
-            Dialect::Postgres => "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '30s'",
-            Dialect::MySql => "SET wait_timeout = 30; BEGIN",
-        };
-        session.execute(begin).await?;
-        let next = progress.stored(changes);
-        if let Some(claim) = &self.claim {
-            claim.advance(session, next).await?.map_err(Setback::Fenced)?;
-        }
+        OnePartition.begin(session, advance.as_slice()).await?;
         match care {
-            Care::Usual | Care::Fresh => self.apply(session, changes).await?,
+            Care::Usual | Care::Fresh => {
+                let mut script = Script::new(self.target.literals());
+                script.add_changes(changes);
+                apply(session, &script).await?;
+            }
             Care::Sifting => self.sift(session, changes, progress).await?,
         }
-        end(session, "COMMIT").await?;
-        self.claim.iter_mut().for_each(|claim| claim.next = Some(next));
-        progress.note_accepted(changes);
-        Ok(())
-    }
-
-    async fn apply(&self, session: &mut Session, changes: &[Change]) -> Result<(), Setback> {
-        for step in statements::steps(self.literals(), changes) {
-            match step {
-                Step::Apply(text) => drop(session.execute(&text).await?),
-                Step::Count { query, expected, first } => {
-                    let found = session.texts(&query).await?.first().and_then(|[count]| count.parse().ok());
-                    let missing = expected.saturating_sub(found.unwrap_or(0));
-                    let Change { offset, shape, .. } = first;
-                    if missing > 0 && first.action == Action::Move {
-                        return Err(Setback::Rejected(vec![(*offset, format!("table {}: {NO_OLD_ROW}", shape.table))]));
-                    }
-                    // An update can overtake its row in a snapshot by signal, which then brings the whole row.
-                    if missing > 0 {
-                        tracing::warn!(
-                            table = shape.table,
-                            rows = missing,
-                            near_offset = offset,
-                            "updates lack large values and their rows are missing, so they stay missing until a snapshot copies them"
-                        );
-                    }
-                }
-            }
-        }
-        Ok(())
+        Ok(OnePartition.end(session, "COMMIT").await?)
     }
 
     /// Applies the changes in their order, and halves each part that fails. A change is bad only if it fails alone.
+    /// The request of each part first keeps or undoes the part before it.
     async fn sift(
         &self,
         session: &mut Session,
         changes: &[Change],
         progress: &mut Progress<'_>,
     ) -> Result<(), Setback> {
-        if session.dialect() == Dialect::Postgres {
-            session.execute("SET CONSTRAINTS ALL IMMEDIATE").await?;
-        }
+        let mut opening = match session.dialect() {
+            Dialect::Postgres => "SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT part",
+            Dialect::MySql => "SAVEPOINT part",
+        };
         let (mut parts, mut rejected) = (vec![changes], Vec::new());
         while let Some(part) = parts.pop().filter(|_| rejected.len() < REJECTED_MAX) {
-            session.execute("SAVEPOINT part").await?;
-            if let Err(setback) = self.apply(session, part).await {
-                let failure = match setback {
-                    Setback::Failed(failure) if failure.cause == Cause::Row => failure,
-                    Setback::Failed(_) | Setback::Fenced(_) => return Err(setback),
-                    Setback::Rejected(moves) => return Err(Setback::Rejected([rejected, moves].concat())),
-                };
-                session.execute("ROLLBACK TO SAVEPOINT part").await?;
-                match part {
-                    [change] => {
-                        let why = reason(change, &failure);
-                        if !failure.is_duplicate {
-                            progress.refusals.note_refused(change.offset, effect(change), &why);
-                        }
-                        rejected.push((change.offset, why));
-                    }
-                    _ => parts.extend([&part[part.len() / 2..], &part[..part.len() / 2]]),
+            let mut script = Script::new(self.target.literals());
+            script.push(opening.to_owned());
+            script.add_changes(part);
+            let failure = match apply(session, &script).await {
+                Ok(()) => {
+                    progress.note_accepted(part);
+                    opening = "RELEASE SAVEPOINT part; SAVEPOINT part";
+                    continue;
                 }
-            } else {
-                progress.note_accepted(part);
+                Err(Setback::Failed(failure)) if failure.cause == Cause::Row => failure,
+                Err(setback @ (Setback::Failed(_) | Setback::Fenced)) => return Err(setback),
+                Err(Setback::Rejected(moves)) => return Err(Setback::Rejected([rejected, moves].concat())),
+            };
+            opening = "ROLLBACK TO SAVEPOINT part";
+            let [change] = part else {
+                parts.extend([&part[part.len() / 2..], &part[..part.len() / 2]]);
+                continue;
+            };
+            let why = reason(change, &failure);
+            if !failure.is_duplicate {
+                progress.refusals.note_refused(change.offset, effect(change), &why);
             }
-            session.execute("RELEASE SAVEPOINT part").await?;
+            rejected.push((change.offset, why));
         }
         if rejected.is_empty() { Ok(()) } else { Err(Setback::Rejected(rejected)) }
     }
@@ -354,8 +327,8 @@ fn reason(change: &Change, failure: &Failure) -> String {
     format!("table {}: {}", change.shape.table, if is_guard { OTHER_KEY } else { &failure.message })
 }
 
-/// Ends the transaction with COMMIT or ROLLBACK.
-async fn end(session: &mut Session, verb: &str) -> Result<(), Failure> {
-    let reset = if session.dialect() == Dialect::MySql { "; SET wait_timeout = DEFAULT" } else { "" };
-    session.execute(&format!("{verb}{reset}")).await.map(drop)
+async fn roll_back(mut session: Lease<'_>) -> Done {
+    OnePartition.end(&mut session, "ROLLBACK").await?;
+    session.release().await;
+    Ok(())
 }
