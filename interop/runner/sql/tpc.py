@@ -67,7 +67,7 @@ class SuiteJudge:
         wanted = self.database.sql(query)
         done = self.site.attempt("sql", "--json", query)
         if done.returncode != 0:
-            return f"refused: {done.stderr.strip().splitlines()[0]}"
+            return f"refused: {done.returncode}: {(done.stderr or done.stdout).strip()[:300]}"
         found = _rows(done.stdout)
         if wanted and not _are_equal(found, wanted):
             query = _without_ties(query, len(wanted[0]))

@@ -69,7 +69,7 @@ impl SqlError {
             return self;
         }
         let message = format!(
-            "{} (only EXISTS and a subquery of one value can use the query around them, as WHERE column = source.column, without GROUP BY or ORDER BY; write a join)",
+            "{} (a query in FROM, in parentheses or beside UNION cannot use the columns of an outer query)",
             self.message
         );
         SqlError { message, is_unknown_name: false, ..self }
@@ -83,6 +83,10 @@ impl SqlError {
             self.message
         );
         SqlError { message, ..self }
+    }
+
+    pub(crate) fn is_unknown_name(&self) -> bool {
+        self.is_unknown_name
     }
 
     pub(crate) fn of_unknown_name(self) -> SqlError {

@@ -64,6 +64,14 @@ impl<'a> Binder<'a> {
                 self.subquery(select, term)?
             }
             TermForm::Interval { months, ms } => super::spellings::interval(*months, *ms, term.span)?,
+            // In `SELECT ALL -x`, the parser cannot know whether a source has a column `ALL`.
+            TermForm::Arithmetic(sign @ (Arithmetic::Add | Arithmetic::Subtract))
+                if self.scope.is_keyword_all(&term.operands[0]) =>
+            {
+                let value = self.bind(&term.operands[1])?;
+                let of = expect_number(&value)?;
+                if *sign == Arithmetic::Add { value } else { value.within(Operator::Negate, of) }
+            }
             TermForm::Arithmetic(operator) => self.arithmetic(*operator, term)?,
             TermForm::Concatenation => self.concatenation(term)?,
             TermForm::Member(is_text) => self.member(*is_text, term)?,
@@ -113,7 +121,10 @@ impl<'a> Binder<'a> {
         let mut parameters = self.parameters.iter().rev().enumerate();
         match parameters.find(|(_, (known, _))| *known == name.name()) {
             Some((at, (_, of))) => Ok(Expression::leaf(Operator::Parameter(at), of.clone(), name.span)),
-            None => Ok(self.scope.column(None, name)?.value.clone()),
+            None => match self.scope.column(None, name) {
+                Err(error) if error.is_unknown_name() => self.scope.outer_column(None, name).unwrap_or(Err(error)),
+                found => found.map(|column| column.value.clone()),
+            },
         }
     }
 
@@ -122,7 +133,12 @@ impl<'a> Binder<'a> {
         let whole = match &left.form {
             TermForm::Column(first) => match self.scope.source(first) {
                 Some(source) => return Ok(self.scope.column(Some(source), name)?.value.clone()),
-                None => self.named(first).map_err(|_| self.scope.unknown_source(first))?,
+                None => match self.scope.outer_column(Some(first), name) {
+                    Some(Ok(column)) => return Ok(column),
+                    outer => self
+                        .named(first)
+                        .map_err(|_| outer.and_then(Result::err).unwrap_or_else(|| self.scope.unknown_source(first)))?,
+                },
             },
             _ => self.bind(left)?,
         };

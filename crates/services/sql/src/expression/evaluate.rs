@@ -140,6 +140,7 @@ impl Expression {
                 truth(if is_below == Some(true) { is_above } else { is_below })
             }
             Operator::In => truth(self.is_listed(bindings)?),
+            Operator::InSorted => truth(self.is_in_sorted(&*operand(0)?)),
             Operator::NullAsFalse => Value::Boolean(*operand(0)? == Value::Boolean(true)),
             Operator::Subquery(result) => result.value(all()?)?,
             Operator::Like(escape) => {
@@ -204,6 +205,13 @@ impl Expression {
             }
         }
         Ok(is_listed)
+    }
+
+    fn is_in_sorted(&self, value: &Value) -> Option<bool> {
+        let items = &self.operands[1..];
+        let found = items.binary_search_by(|item| compare(item.leaf_value(&[]).unwrap_or(&Value::Null), value));
+        let has_null = items[0].operator == Operator::Constant(Value::Null);
+        (*value != Value::Null && (found.is_ok() || !has_null)).then_some(found.is_ok())
     }
 
     /// Computes `AND` or `OR`. The operands behind the first one with the deciding value are not computed.

@@ -14,6 +14,7 @@ mod subqueries;
 mod tree;
 
 pub(crate) use binder::{Binder, BindingRules};
+pub(crate) use correlated::OUTER_COLUMNS;
 pub(crate) use evaluate::EvaluationRules;
 pub(crate) use scope::{ColumnScope, ScopeColumn};
 pub(crate) use subqueries::{SubqueryPlanner, SubqueryResult, SubqueryRows, SubqueryUse};

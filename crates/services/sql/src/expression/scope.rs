@@ -2,7 +2,7 @@
 
 use super::{Expression, Operator};
 use crate::error::{Checked, Span, suggestion};
-use crate::syntax::tree::Identifier;
+use crate::syntax::tree::{Identifier, Term, TermForm};
 use crate::types::SqlType;
 
 #[derive(Clone, Debug)]
@@ -25,6 +25,8 @@ pub(crate) struct ColumnScope {
     pub(crate) fallbacks: Vec<ScopeColumn>,
     /// The positions in the row of all sources.
     pub(crate) width: usize,
+    /// That of the query around a subquery.
+    pub(crate) outer: Option<std::rc::Rc<ColumnScope>>,
 }
 
 impl ColumnScope {
@@ -45,6 +47,12 @@ impl ColumnScope {
 
     pub(crate) fn source(&self, name: &Identifier) -> Option<usize> {
         name.position(self.sources.iter().map(String::as_str))
+    }
+
+    /// Returns whether a term is the word `ALL`, and no column has that name.
+    pub(crate) fn is_keyword_all(&self, term: &Term) -> bool {
+        let is_all = |name: &Identifier| !name.is_quoted && name.name() == "ALL";
+        matches!(&term.form, TermForm::Column(name) if is_all(name) && self.column(None, name).is_err_and(|it| it.is_unknown_name()))
     }
 
     pub(crate) fn unknown_source(&self, name: &Identifier) -> crate::error::SqlError {

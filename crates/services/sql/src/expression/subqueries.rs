@@ -1,45 +1,60 @@
-//! Subqueries within expressions. Each runs once, before its query.
+//! Subqueries within expressions. Each runs once, before its query, into a table in which the expression looks its keys up.
+//!
+//! The keys are the values that a subquery takes from the query around it. Without them, the table has one entry.
 
 use super::binder::Binder;
 use super::coercions::comparable;
-use super::{Expression, Operator};
+use super::{ColumnScope, Expression, Operator};
 use crate::error::{Checked, Span, SqlError};
 use crate::syntax::tree::{Select, Term, TermForm};
 use crate::types::{Computed, RowKey, SqlType, bad, is_same};
 use ottla_connector::Value;
+use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub(crate) enum SubqueryUse {
     Scalar,
     Exists,
+    /// The operands behind the keys are the values that are looked for.
     In,
-    /// The last column of the row whose other columns equal some keys. The operands are the keys, and the value without such a row.
-    ByKey,
+    /// A struct with the aggregates of a subquery that has no `GROUP BY`. These are their results for no rows.
+    Aggregates(Value),
 }
 
 #[derive(Debug)]
 pub(crate) struct SubqueryResult {
     pub(crate) usage: SubqueryUse,
     pub(crate) span: Span,
-    /// What the keys, or the left side of `IN`, are compared with in each row.
-    pub(crate) members: OnceLock<Vec<Expression>>,
+    /// So many of the first operands, and of the first values of each row, are keys.
+    pub(crate) keys: usize,
     pub(crate) rows: OnceLock<SubqueryRows>,
 }
 
-/// The distinct rows of a subquery.
 #[derive(Default, Debug)]
 pub(crate) struct SubqueryRows {
+    /// The value of each key, or None if several rows have that key.
+    values: HashMap<RowKey, Option<Value>>,
+    members: HashMap<RowKey, SubqueryMembers>,
+}
+
+/// The distinct rows of one key behind `IN`.
+#[derive(Default, Debug)]
+struct SubqueryMembers {
     complete: HashSet<RowKey>,
     with_nulls: HashSet<RowKey>,
-    /// None for a key that several rows have.
-    by_key: HashMap<RowKey, Option<Value>>,
 }
 
 pub(crate) trait SubqueryPlanner {
-    /// Plans a query whose rows will be put into `result`, and returns the types of its columns.
-    fn subquery(&self, select: &Select, result: Arc<SubqueryResult>) -> Checked<Vec<SqlType>>;
+    /// Plans a subquery that can use the names of `outer`. `wanted` has the values before `IN`.
+    fn subquery(
+        &self,
+        select: &Select,
+        usage: SubqueryUse,
+        wanted: Vec<Expression>,
+        outer: &ColumnScope,
+    ) -> Checked<Expression>;
 }
 
 /// The operands of two uses are compared by their expressions.
@@ -50,42 +65,56 @@ impl PartialEq for SubqueryResult {
 }
 
 impl SubqueryResult {
+    pub(crate) fn new(usage: SubqueryUse, span: Span, keys: usize) -> Arc<SubqueryResult> {
+        Arc::new(SubqueryResult { usage, span, keys, rows: OnceLock::new() })
+    }
+
+    /// Returns the expression that looks its operands up.
+    pub(crate) fn lookup(self: &Arc<Self>, operands: Vec<Expression>, of: SqlType) -> Expression {
+        Expression { operator: Operator::Subquery(self.clone()), operands, of, span: self.span }
+    }
+
+    /// A subquery without keys fails before its query begins.
+    pub(crate) fn can_fail(&self) -> bool {
+        self.usage == SubqueryUse::Scalar && self.keys > 0
+    }
+
+    /// Adds a row of the subquery. Returns the number of entries that the table has gained.
+    pub(crate) fn insert(&self, rows: &mut SubqueryRows, mut row: Vec<Value>) -> Checked<usize> {
+        if self.usage == SubqueryUse::In {
+            let key = RowKey(row.drain(..self.keys).collect());
+            // The two sets of a key take about the memory of two entries.
+            let of_key = 2 * usize::from(!rows.members.contains_key(&key));
+            let SubqueryMembers { complete, with_nulls } = rows.members.entry(key).or_default();
+            let own = if row.contains(&Value::Null) { with_nulls } else { complete };
+            return Ok(of_key + usize::from(own.insert(RowKey(row))));
+        }
+        let value = row.drain(self.keys..).next().unwrap_or_default();
+        match rows.values.entry(RowKey(row)) {
+            Entry::Occupied(_) if self.keys == 0 => return Err(self.span.error("this subquery has more than one row")),
+            Entry::Occupied(mut known) => *known.get_mut() = None,
+            Entry::Vacant(new) => return Ok(usize::from(new.insert(Some(value)).is_some())),
+        }
+        Ok(0)
+    }
+
     /// Returns the value of the expression with these operands.
     pub(super) fn value(&self, mut operands: Vec<Value>) -> Computed<Value> {
         let rows = self.rows.get().expect("a subquery runs before the query around it");
-        Ok(match self.usage {
-            SubqueryUse::Scalar => rows.first().and_then(<[_]>::first).cloned().unwrap_or_default(),
-            SubqueryUse::Exists => Value::Boolean(rows.first().is_some()),
-            SubqueryUse::In => rows.has(&RowKey(operands)).map_or(Value::Null, Value::Boolean),
-            SubqueryUse::ByKey => {
-                let without_row = operands.pop();
-                rows.by_key
-                    .get(&RowKey(operands))
-                    .cloned()
-                    .unwrap_or(without_row)
-                    .ok_or_else(|| bad("a subquery has more than one row"))?
-            }
-        })
+        if self.usage == SubqueryUse::In {
+            let members = rows.members.get(&RowKey(operands.drain(..self.keys).collect()));
+            return Ok(members.map_or(Some(false), |it| it.has(&RowKey(operands))).map_or(Value::Null, Value::Boolean));
+        }
+        match (&self.usage, rows.values.get(&RowKey(operands))) {
+            (SubqueryUse::Exists, found) => Ok(Value::Boolean(found.is_some())),
+            (_, Some(value)) => value.clone().ok_or_else(|| bad("a subquery has more than one row")),
+            (SubqueryUse::Aggregates(of_no_rows), None) => Ok(of_no_rows.clone()),
+            (SubqueryUse::Scalar | SubqueryUse::In, None) => Ok(Value::Null),
+        }
     }
 }
 
-impl SubqueryRows {
-    /// Returns whether the row is new.
-    pub(crate) fn insert(&mut self, row: Vec<Value>) -> bool {
-        let rows = if row.contains(&Value::Null) { &mut self.with_nulls } else { &mut self.complete };
-        rows.insert(RowKey(row))
-    }
-
-    /// Returns whether the key is new. A key with a null equals none.
-    pub(crate) fn insert_by_key(&mut self, key: Vec<Value>, value: Value) -> bool {
-        !key.contains(&Value::Null)
-            && self.by_key.entry(RowKey(key)).and_modify(|known| *known = None).or_insert(Some(value)).is_some()
-    }
-
-    pub(crate) fn first(&self) -> Option<&[Value]> {
-        self.complete.iter().chain(&self.with_nulls).next().map(|row| &row.0[..])
-    }
-
+impl SubqueryMembers {
     /// Returns None if no row is equal, but one differs only where a value is null.
     fn has(&self, wanted: &RowKey) -> Option<bool> {
         if self.complete.contains(wanted) {
@@ -103,6 +132,15 @@ impl SubqueryRows {
     }
 }
 
+impl Expression {
+    /// Returns a value before `IN` and a column of its subquery with one type.
+    pub(crate) fn compared_with(mut self, mut member: Expression) -> Checked<[Expression; 2]> {
+        comparable(&mut self, &mut member)?;
+        let common = self.of.common(&member.of).unwrap_or(member.of.clone());
+        Ok([self, member].map(|side| side.cast_to(&common).sortable()))
+    }
+}
+
 impl<'a> Binder<'a> {
     /// Refuses a feature in a query that the operators of a stream compute.
     pub(super) fn finite_only(&self, span: Span, feature: &str, remedy: &str) -> Checked<&'a dyn SubqueryPlanner> {
@@ -110,52 +148,14 @@ impl<'a> Binder<'a> {
     }
 
     pub(super) fn subquery(&mut self, select: &Select, term: &Term) -> Checked<Expression> {
-        let (usage, keys) = match (&term.form, &term.operands[..]) {
+        let planner = self.finite_only(select.span, "a subquery", "store it as a table, and join that")?;
+        let (usage, wanted) = match (&term.form, &term.operands[..]) {
             (TermForm::Exists(_), none) => (SubqueryUse::Exists, none),
             (TermForm::InQuery(_), [Term { form: TermForm::Row, operands, .. }]) => (SubqueryUse::In, &operands[..]),
             (TermForm::InQuery(_), one) => (SubqueryUse::In, one),
             (_, none) => (SubqueryUse::Scalar, none),
         };
-        self.correlated(select, usage).unwrap_or_else(|| self.planned_subquery(select, usage, keys))
-    }
-
-    /// `keys` are the values of the outer row that the first columns of the subquery have to equal.
-    pub(super) fn planned_subquery(
-        &mut self,
-        select: &Select,
-        usage: SubqueryUse,
-        keys: &[Term],
-    ) -> Checked<Expression> {
-        let planner = self.finite_only(select.span, "a subquery", "store it as a table, and join that")?;
-        let result =
-            Arc::new(SubqueryResult { usage, span: select.span, members: OnceLock::new(), rows: OnceLock::new() });
-        let types = planner.subquery(select, result.clone())?;
-        let of = match (usage, &types[..]) {
-            (SubqueryUse::In, _) if types.len() != keys.len() => {
-                return Err(select.span.error("this subquery must have one column for each value before IN"));
-            }
-            (SubqueryUse::Exists | SubqueryUse::In, _) => SqlType::Boolean,
-            (SubqueryUse::Scalar, [of]) | (SubqueryUse::ByKey, [.., of]) => of.clone(),
-            (SubqueryUse::Scalar | SubqueryUse::ByKey, _) => {
-                return Err(select.span.error("this subquery must have one column"));
-            }
-        };
-        let operands = self.compared_keys(keys, &types, &result)?;
-        Ok(Expression { operator: Operator::Subquery(result), operands, of, span: select.span })
-    }
-
-    /// Binds the keys, and notes in `result` what each is compared with.
-    fn compared_keys(&mut self, keys: &[Term], types: &[SqlType], result: &SubqueryResult) -> Checked<Vec<Expression>> {
-        let mut pairs = Vec::new();
-        for (at, (value, of)) in keys.iter().zip(types).enumerate() {
-            let mut wanted = self.bind(value)?;
-            let mut member = Expression::leaf(Operator::Column(at), of.clone(), result.span);
-            comparable(&mut wanted, &mut member)?;
-            let common = wanted.of.common(&member.of).unwrap_or(member.of.clone());
-            pairs.push((wanted.cast_to(&common).sortable(), member.cast_to(&common).sortable()));
-        }
-        let (wanted, members) = pairs.into_iter().unzip();
-        result.members.get_or_init(|| members);
-        Ok(wanted)
+        let wanted = wanted.iter().map(|value| self.bind(value)).collect::<Checked<_>>()?;
+        planner.subquery(select, usage, wanted, self.scope)
     }
 }

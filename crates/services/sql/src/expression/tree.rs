@@ -36,6 +36,8 @@ pub(crate) enum Operator {
     IsDistinct,
     Between,
     In,
+    /// `IN` with constants in their order.
+    InSorted,
     /// With its escape character.
     Like(Option<char>),
     Not,

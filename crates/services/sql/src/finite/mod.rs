@@ -3,11 +3,13 @@
 //! ```text
 //! scans ─► joins ─► WHERE ─► GROUP BY ─► HAVING ─► OVER ─► EXPLODE ─► outputs ─► DISTINCT, ORDER BY ─► LIMIT
 //! ```
-//! `plan` builds a tree of operators, and `run` pushes rows through it. Windows and joins by time are a leaf of that tree, which
+//! `plan` builds a tree of operators, `rewrite` makes it cheaper, and `run` pushes rows through it. Windows and joins by time are a leaf of that tree, which
 //! runs the topology of a stored query.
 
+mod conditions;
 mod operators;
 mod plan;
+mod rewrite;
 mod run;
 
 pub(crate) use operators::{RecordBounds, SelectedKey};

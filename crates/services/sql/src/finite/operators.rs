@@ -3,16 +3,16 @@
 use crate::bare::ResultColumn;
 use crate::expression::{Expression, SubqueryResult};
 use crate::plan::{Grouping, OutputColumn, PlannedSource, QueryPlan};
-use crate::syntax::tree::{JoinKind, Select, SetOperator, SortOrder};
+use crate::syntax::tree::{JoinKind, RelationKind, Select, SetOperator, SortOrder};
 use crate::types::SqlType;
+use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
-use std::rc::Rc;
 use std::sync::Arc;
 
 /// The plan of a statement.
 pub(crate) struct FiniteStatement {
     /// The subqueries of its expressions. Each stands behind those that it needs.
-    pub(super) subqueries: Vec<(FiniteQuery, Arc<SubqueryResult>)>,
+    pub(super) subqueries: Vec<(RowOperator, Arc<SubqueryResult>)>,
     pub(crate) query: FiniteQuery,
 }
 
@@ -21,18 +21,17 @@ pub(crate) struct FiniteQuery {
     /// The names by which a query around it knows its columns.
     pub(super) plain_names: Vec<String>,
     pub(super) rows: RowOperator,
-    /// The levels of `rows`.
-    pub(super) depth: usize,
 }
 
+#[derive(Clone)]
 pub(super) enum RowOperator {
     /// One row without values.
     One,
     Scan(Box<TopicScan>),
     /// The last results of a topology.
     Topology(Box<QueryPlan>, Box<Select>),
-    /// A query of `WITH` runs once for each use.
-    Query(Rc<FiniteQuery>),
+    /// These columns of the rows that the joins of a topology make.
+    TimedJoins(Box<QueryPlan>, Vec<Expression>),
     /// Runs the right side into memory, and then looks up each row of the left side.
     Join(Box<[RowOperator; 2]>, HashJoin),
     /// The first operator is not used. The rows of all parts have these types.
@@ -41,11 +40,14 @@ pub(super) enum RowOperator {
 }
 
 /// Reads each record of a stream, or the last one of each key.
+#[derive(Clone)]
 pub(super) struct TopicScan {
     pub(super) source: PlannedSource,
     pub(super) bounds: RecordBounds,
     /// Whether a record without a key is an error. Among the changes of a database, it may stand for `TRUNCATE`.
     pub(super) needs_keys: bool,
+    /// A table need not keep a row for which one of these is false or null.
+    pub(super) prefilter: Vec<Expression>,
 }
 
 /// The records that can meet a condition. A reader may also return others.
@@ -64,6 +66,7 @@ pub(crate) struct SelectedKey {
     pub(crate) values: Vec<ottla_connector::Value>,
 }
 
+#[derive(Clone)]
 pub(super) struct HashJoin {
     pub(super) kind: JoinKind,
     /// The expressions that must be equal, each of the row of its own side.
@@ -73,8 +76,12 @@ pub(super) struct HashJoin {
     pub(super) widths: [usize; 2],
 }
 
+#[derive(Clone)]
 pub(super) enum RowStep {
-    Filter(Expression),
+    /// Computes its tests in their order, up to the first that is not true.
+    Filter(Vec<Expression>),
+    /// Like `Filter`, but a row passes a test that fails. The same test follows later, and reports that error if the row gets there.
+    Prefilter(Vec<Expression>),
     /// Makes a row for each position in the arrays, with their items appended.
     Explode(Vec<Expression>),
     Project(Vec<OutputColumn>),
@@ -84,12 +91,12 @@ pub(super) enum RowStep {
     Over(Vec<Expression>),
     /// Sorts by the first values, and returns at most so many rows.
     Sort(Vec<SortOrder>, usize),
-    /// Keeps the first row for each combination of the values at these positions, which have these types.
-    Distinct(Range<usize>, Arc<[SqlType]>),
+    /// Of the rows that have the same values at these positions, with these types, keeps those that come at the last positions.
+    Distinct(Range<usize>, Arc<[SqlType]>, Range<u64>),
     /// Keeps the rows at these positions.
     Limit(Range<u64>),
-    /// Removes so many values from the start.
-    Strip(usize),
+    /// Keeps the values at these different positions.
+    Pick(Vec<usize>),
 }
 
 impl Default for RecordBounds {
@@ -98,7 +105,76 @@ impl Default for RecordBounds {
     }
 }
 
+impl TopicScan {
+    pub(super) fn of(source: PlannedSource) -> TopicScan {
+        TopicScan { source, bounds: RecordBounds::default(), needs_keys: false, prefilter: Vec::new() }
+    }
+
+    pub(super) fn is_of_table(&self) -> bool {
+        self.source.is_present || self.source.relation.kind == RelationKind::Table
+    }
+}
+
+impl HashJoin {
+    /// Returns the positions of the left and of the right values in the joined row.
+    pub(super) fn sides(&self) -> [Range<usize>; 2] {
+        [0..self.widths[0], self.widths[0]..self.widths[0] + self.widths[1]]
+    }
+
+    /// Returns whether the rows of the left (0) or the right (1) side stay without a partner.
+    pub(super) fn keeps(&self, side: usize) -> bool {
+        self.kind == JoinKind::Outer || self.kind == [JoinKind::Left, JoinKind::Right][side]
+    }
+
+    pub(super) fn add_keys(&mut self, pair: [Expression; 2]) {
+        self.keys.iter_mut().zip(pair).for_each(|(keys, key)| keys.push(key));
+    }
+}
+
+impl RowStep {
+    pub(super) fn expressions(&self) -> Vec<&Expression> {
+        match self {
+            RowStep::Filter(all) | RowStep::Prefilter(all) | RowStep::Explode(all) | RowStep::Over(all) => {
+                all.iter().collect()
+            }
+            RowStep::Project(outputs) => outputs.iter().map(|output| &output.value).collect(),
+            RowStep::Group(grouping, _) => grouping.keys.iter().chain(&grouping.aggregates).collect(),
+            RowStep::Sort(..) | RowStep::Distinct(..) | RowStep::Limit(_) | RowStep::Pick(_) => Vec::new(),
+        }
+    }
+
+    pub(super) fn expressions_mut(&mut self) -> Vec<&mut Expression> {
+        match self {
+            RowStep::Filter(all) | RowStep::Prefilter(all) | RowStep::Explode(all) | RowStep::Over(all) => {
+                all.iter_mut().collect()
+            }
+            RowStep::Project(outputs) => outputs.iter_mut().map(|output| &mut output.value).collect(),
+            RowStep::Group(grouping, _) => grouping.keys.iter_mut().chain(&mut grouping.aggregates).collect(),
+            RowStep::Sort(..) | RowStep::Distinct(..) | RowStep::Limit(_) | RowStep::Pick(_) => Vec::new(),
+        }
+    }
+}
+
 impl RowOperator {
+    pub(super) fn filtered(self, tests: Vec<Expression>) -> RowOperator {
+        match self {
+            _ if tests.is_empty() => self,
+            RowOperator::Step(input, RowStep::Filter(earlier)) => {
+                input.then(RowStep::Filter([earlier, tests].concat()))
+            }
+            _ => self.then(RowStep::Filter(tests)),
+        }
+    }
+
+    /// Returns each pair of rows.
+    pub(super) fn paired(self, right: RowOperator, kind: JoinKind) -> RowOperator {
+        let widths = [self.width(), right.width()];
+        RowOperator::Join(
+            [self, right].into(),
+            HashJoin { kind, keys: Default::default(), conditions: Vec::new(), widths },
+        )
+    }
+
     pub(super) fn then(self, step: RowStep) -> RowOperator {
         RowOperator::Step(self.into(), step)
     }
@@ -110,17 +186,59 @@ impl RowOperator {
         ))
     }
 
+    /// Returns the number of values in each row.
+    pub(super) fn width(&self) -> usize {
+        match self {
+            RowOperator::One => 0,
+            RowOperator::Scan(scan) => scan.source.fields.len(),
+            RowOperator::Topology(plan, _) => plan.outputs.len(),
+            RowOperator::TimedJoins(_, values) => values.len(),
+            RowOperator::Join(_, join) => join.widths[0] + join.widths[1],
+            RowOperator::Combine(_, types) => types.len(),
+            RowOperator::Step(input, RowStep::Over(calls) | RowStep::Explode(calls)) => input.width() + calls.len(),
+            RowOperator::Step(_, step @ (RowStep::Project(_) | RowStep::Group(..))) => step.expressions().len(),
+            RowOperator::Step(_, RowStep::Pick(positions)) => positions.len(),
+            RowOperator::Step(input, _) => input.width(),
+        }
+    }
+
     pub(super) fn depth(&self) -> usize {
-        1 + match self {
-            RowOperator::Query(query) => query.depth,
-            _ => self.inputs().into_iter().map(RowOperator::depth).max().unwrap_or(0),
+        1 + self.inputs().into_iter().map(RowOperator::depth).max().unwrap_or(0)
+    }
+
+    /// Returns a measure of the memory that a copy takes.
+    pub(super) fn parts(&self) -> usize {
+        let own = if self.inputs().is_empty() {
+            self.width()
+        } else {
+            self.expressions().into_iter().map(Expression::parts).sum()
+        };
+        1 + own + self.inputs().into_iter().map(RowOperator::parts).sum::<usize>()
+    }
+
+    pub(super) fn any_expression(&self, is_wanted: &dyn Fn(&Expression) -> bool) -> bool {
+        self.expressions().into_iter().any(is_wanted)
+            || self.inputs().iter().any(|input| input.any_expression(is_wanted))
+    }
+
+    fn expressions(&self) -> Vec<&Expression> {
+        match self {
+            RowOperator::Topology(plan, _) => {
+                plan.outputs.iter().map(|output| &output.value).chain(&plan.filter).collect()
+            }
+            RowOperator::Join(_, join) => join.keys.iter().flatten().chain(&join.conditions).collect(),
+            RowOperator::Step(_, step) => step.expressions(),
+            RowOperator::One | RowOperator::Scan(_) | RowOperator::TimedJoins(..) | RowOperator::Combine(..) => {
+                Vec::new()
+            }
         }
     }
 
     fn inputs(&self) -> Vec<&RowOperator> {
         match self {
-            RowOperator::One | RowOperator::Scan(_) | RowOperator::Topology(..) => Vec::new(),
-            RowOperator::Query(query) => vec![&query.rows],
+            RowOperator::One | RowOperator::Scan(_) | RowOperator::Topology(..) | RowOperator::TimedJoins(..) => {
+                Vec::new()
+            }
             RowOperator::Join(sides, _) => sides.iter().collect(),
             RowOperator::Combine(parts, _) => parts.iter().map(|(_, part)| part).collect(),
             RowOperator::Step(input, _) => vec![input],
@@ -129,13 +247,13 @@ impl RowOperator {
 
     fn label(&self) -> Option<String> {
         Some(match self {
-            RowOperator::Query(_) | RowOperator::Step(_, RowStep::Strip(_) | RowStep::Project(_)) => return None,
+            RowOperator::Step(_, RowStep::Pick(_) | RowStep::Project(_)) => return None,
             RowOperator::One => "one row".to_owned(),
             RowOperator::Scan(scan) if scan.bounds == RecordBounds::default() => {
                 format!("read {}", scan.source.relation.topic)
             }
             RowOperator::Scan(scan) => format!("seek in {}", scan.source.relation.topic),
-            RowOperator::Topology(plan, _) => {
+            RowOperator::Topology(plan, _) | RowOperator::TimedJoins(plan, _) => {
                 let topics: Vec<&str> = plan.sources.iter().map(|source| &*source.relation.topic).collect();
                 format!("run the operators of a stream over {}", topics.join(", "))
             }
@@ -144,38 +262,53 @@ impl RowOperator {
             }
             RowOperator::Join(..) => "join by equal values, with the second side in memory".to_owned(),
             RowOperator::Combine(..) => "combine".to_owned(),
-            RowOperator::Step(_, RowStep::Filter(_)) => "filter".to_owned(),
+            RowOperator::Step(_, RowStep::Filter(_) | RowStep::Prefilter(_)) => "filter".to_owned(),
             RowOperator::Step(_, RowStep::Explode(_)) => "explode".to_owned(),
             RowOperator::Step(_, RowStep::Group(..)) => "group".to_owned(),
             RowOperator::Step(_, RowStep::Over(_)) => "compute OVER, with all rows in memory".to_owned(),
             RowOperator::Step(_, RowStep::Sort(_, usize::MAX)) => "sort, with all rows in memory".to_owned(),
             RowOperator::Step(_, RowStep::Sort(_, count)) => format!("keep the first {count} in the order"),
-            RowOperator::Step(_, RowStep::Distinct(..)) => "remove repeated rows".to_owned(),
-            RowOperator::Step(_, RowStep::Limit(_)) => "limit".to_owned(),
+            RowOperator::Step(_, RowStep::Distinct(.., Range { start: 0, end: 1 })) => {
+                "remove repeated rows".to_owned()
+            }
+            RowOperator::Step(_, RowStep::Limit(_) | RowStep::Distinct(..)) => "limit".to_owned(),
         })
     }
 
-    /// Queries of `WITH` that use each other twice would double the lines with each level.
     fn describe(&self, indent: usize, lines: &mut Vec<String>) {
-        const LINES_MAX: usize = 1000;
         let label = self.label().map(|label| format!("{}{label}", "  ".repeat(indent)));
         let indent = indent + usize::from(label.is_some());
         lines.extend(label);
-        for input in self.inputs() {
-            if lines.len() < LINES_MAX {
-                input.describe(indent, lines);
-            }
-        }
+        self.inputs().into_iter().for_each(|input| input.describe(indent, lines));
     }
 }
 
 impl FiniteStatement {
+    /// Returns the topics of which each record counts.
+    pub(crate) fn histories(&self) -> BTreeSet<&str> {
+        let mut topics = BTreeSet::new();
+        let mut open: Vec<&RowOperator> =
+            self.subqueries.iter().map(|(rows, _)| rows).chain([&self.query.rows]).collect();
+        while let Some(rows) = open.pop() {
+            match rows {
+                RowOperator::Scan(scan) if !scan.is_of_table() => _ = topics.insert(&*scan.source.relation.topic),
+                RowOperator::Topology(plan, _) | RowOperator::TimedJoins(plan, _) => {
+                    topics.extend(plan.sources.iter().map(|source| &*source.relation.topic));
+                }
+                _ => open.extend(rows.inputs()),
+            }
+        }
+        topics
+    }
+
     /// Returns a line for each operator, with its inputs below it.
     pub(crate) fn describe(&self) -> String {
         let mut lines = Vec::new();
-        for query in self.subqueries.iter().map(|(query, _)| query).chain([&self.query]) {
-            query.rows.describe(0, &mut lines);
+        for (rows, result) in &self.subqueries {
+            lines.extend((result.keys > 0).then(|| "keep in memory, to join with the outer rows".to_owned()));
+            rows.describe(usize::from(result.keys > 0), &mut lines);
         }
+        self.query.rows.describe(0, &mut lines);
         lines.join("\n")
     }
 }

@@ -7,11 +7,15 @@ use crate::error::{Checked, SqlError};
 pub use crate::stored::CATALOG_TOPIC;
 use crate::stored::{EndedQueries, StoredQuery, unknown_gaps};
 use crate::syntax::tree::RelationKind;
+use ottla_client::admin::Configs;
 use ottla_client::{NewRecord, Wait};
 use ottla_search::Cursor;
+use ottla_wire::ErrorCode;
 use std::ops::ControlFlow;
 
 const REPLICAS: usize = 3;
+/// Each record that a stored query writes has this header.
+const RESULT_HEADER: &[u8] = b"__ottla.time";
 
 /// The catalog as of an offset.
 #[derive(Default)]
@@ -32,6 +36,33 @@ impl ClusterTopics {
             ControlFlow::Continue(())
         })?;
         Ok(snapshot)
+    }
+
+    /// Refuses to read the history of a stored table for its rows. Without the catalog, a compacted topic that a query writes shows
+    /// such a table. A login that may not see the topic's settings has only the warning about the catalog.
+    pub(super) fn refuse_hidden_table(&self, topic: &str) -> Checked<()> {
+        if !self.is_catalog_hidden.get() {
+            return Ok(());
+        }
+        let settings = match self.client.admin().describe(Configs::topic(topic)).wait() {
+            Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => return Ok(()),
+            settings => settings?,
+        };
+        let is_compacted =
+            settings.iter().any(|it| it.name == "cleanup.policy" && it.value.iter().any(|it| it.contains("compact")));
+        let mut is_table = false;
+        if is_compacted {
+            self.scan(topic, &self.offsets(&self.existing(topic)?)?.wanted, &mut |first| {
+                is_table = first.headers.iter().any(|header| header.key == RESULT_HEADER);
+                ControlFlow::Break(())
+            })?;
+        }
+        if is_table {
+            return Err(SqlError::new(format!(
+                "the topic {topic} has the changes of a stored table; for its rows, write AS OF NOW behind its name, or get the right Read on {CATALOG_TOPIC}"
+            )));
+        }
+        Ok(())
     }
 
     /// Writes or deletes an entry. If another session has changed that entry since the snapshot, its change wins: it is written

@@ -62,6 +62,7 @@ impl SqlSession {
             masks,
             statement: RefCell::default(),
             unsampled: RefCell::default(),
+            is_catalog_hidden: false.into(),
             stop: None,
         };
         let memory = MemoryLimits { query_bytes: usize::MAX, process_bytes: usize::MAX };
@@ -128,10 +129,12 @@ impl SqlSession {
 
     /// Reads the catalog. A user who may not read it can still select from topics.
     fn snapshot(&self, statement: &Statement<'_>, out: &mut dyn ResultSink) -> Checked<CatalogSnapshot> {
+        self.topics.is_catalog_hidden.set(false);
         match self.topics.read_catalog() {
             Err(_) if !statement.changes_cluster() && self.is_catalog_denied() => {
+                self.topics.is_catalog_hidden.set(true);
                 out.warn(&format!(
-                    "This login may not read {CATALOG_TOPIC}, so it sees only topics, and no streams or tables."
+                    "This login may not read {CATALOG_TOPIC}, so it sees only topics, and no streams or tables. The topic of a table also has its replaced rows, unless AS OF NOW follows its name."
                 ));
                 Ok(CatalogSnapshot::default())
             }

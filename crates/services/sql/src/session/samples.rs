@@ -258,7 +258,7 @@ impl TopicCatalog for ClusterTopics {
     }
 
     fn undeclared(&self, name: &Identifier, purpose: Purpose) -> Checked<Option<Relation>> {
-        let Some(topic) = self.describe(&name.typed)? else {
+        let Some(topic) = self.named(name)? else {
             let hint = suggestion(&name.typed, self.names()?.iter().map(String::as_str));
             let unknown = name.span.error(format!("there is no stream, table or topic {name}{hint}"));
             return if hint.ends_with('?') { Err(unknown) } else { Ok(None) };

@@ -33,7 +33,12 @@ impl SqlSession {
     fn finite_planner<'a>(&self, definer: Definer<'a>, select: &Select) -> Checked<FinitePlanner<'a>> {
         definer.or_narrow(|definer| {
             let planner = FinitePlanner::new(definer, self.topics.client.host().clock.wall().0);
-            planner.statement(select).map(drop).map(|()| planner)
+            planner
+                .statement(select)?
+                .histories()
+                .into_iter()
+                .try_for_each(|topic| self.topics.refuse_hidden_table(topic))?;
+            Ok(planner)
         })
     }
 

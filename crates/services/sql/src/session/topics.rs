@@ -3,13 +3,14 @@
 use crate::define::TopicShape;
 use crate::error::{Checked, SqlError};
 use crate::formats::SchemaStore;
+use crate::syntax::tree::Identifier;
 use ottla_client::admin::{Authorized, Operation, TopicDescription, Topics};
 use ottla_client::{Client, Record, RequestError, Topic, Wait};
 use ottla_host::Monotonic;
 use ottla_search::ordered::{Merge, Step};
 use ottla_search::{Cursor, Query, Spans, Start, spans};
 use ottla_wire::ErrorCode;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -30,6 +31,8 @@ pub(super) struct ClusterTopics {
     pub(super) statement: RefCell<String>,
     /// The topics of the present statement that have no value from which columns could be inferred.
     pub(super) unsampled: RefCell<Vec<String>>,
+    /// Whether the login of the present statement may not read the catalog.
+    pub(super) is_catalog_hidden: Cell<bool>,
     pub(super) stop: Option<crate::budget::StopCheck>,
 }
 
@@ -51,6 +54,22 @@ impl ClusterTopics {
                 Ok(None)
             }
             described => described.map(Some),
+        }
+    }
+
+    /// Returns the topic of a name. Without quotes, the name may have another case if only one topic fits. But it may as well mean
+    /// a table of a catalog that is hidden.
+    pub(super) fn named(&self, name: &Identifier) -> Checked<Option<TopicDescription>> {
+        let exact = self.describe(&name.typed)?;
+        if exact.is_some() || name.is_quoted || self.is_catalog_hidden.get() {
+            return Ok(exact);
+        }
+        match &Vec::from_iter(self.names()?.into_iter().filter(|topic| topic.eq_ignore_ascii_case(&name.typed)))[..] {
+            [] => Ok(None),
+            [only] => Ok(self.describe(only)?),
+            several => {
+                Err(name.span.error(format!("the name {name} fits several topics; write {}", several.join(" or "))))
+            }
         }
     }
 

@@ -66,9 +66,13 @@ impl SqlParser<'_> {
 
     fn with_clauses(&mut self, name: Identifier) -> Checked<CallParts> {
         let mut clauses = CallClauses { is_distinct: self.takes("DISTINCT"), ..CallClauses::default() };
+        self.skip_all();
         let mut operands = if self.takes("*") || self.sees(")") { Vec::new() } else { self.list(Self::argument)? };
-        for word in ["FROM", "FOR"].into_iter().filter(|_| name.name() == "SUBSTRING") {
-            operands.extend(self.takes(word).then(|| self.term()).transpose()?);
+        if name.name() == "SUBSTRING" && (self.sees("FROM") || self.sees("FOR")) {
+            let first = Term::literal(Value::Int32(1), self.span());
+            let start = self.takes("FROM").then(|| self.term()).transpose()?;
+            operands.extend(start.or((operands.len() == 1).then_some(first)));
+            operands.extend(self.takes("FOR").then(|| self.term()).transpose()?);
         }
         clauses.order = self.sort_keys(&mut operands)?;
         self.require(")").map_err(|_| self.expected("a comma or )"))?;

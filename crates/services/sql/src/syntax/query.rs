@@ -90,6 +90,8 @@ impl SqlParser<'_> {
             select.distinct = Some(self.list_until(")", Self::term)?);
         } else if self.takes("DISTINCT") {
             select.distinct = Some(Vec::new());
+        } else {
+            self.skip_all();
         }
         select.items = self.list(Self::select_item)?;
         if self.takes("FROM") {
@@ -105,6 +107,31 @@ impl SqlParser<'_> {
         select.having = self.takes("HAVING").then(|| self.term()).transpose()?;
         select.named_windows = self.named_windows()?;
         Ok(Select { span: self.since(start), ..select })
+    }
+
+    /// Takes the `ALL` that is the opposite of `DISTINCT`. A column may have that name too, so if the word can begin an item, the
+    /// binder decides.
+    pub(super) fn skip_all(&mut self) {
+        let is_word = |ahead, words: &[&str]| matches!(self.peek(ahead), TokenKind::Word(word) if words.iter().any(|it| it.eq_ignore_ascii_case(word)));
+        let ends_item = |ahead| {
+            matches!(self.peek(ahead), TokenKind::End | TokenKind::Symbol("," | ")")) || is_word(ahead, &["FROM"])
+        };
+        let is_keyword = match self.peek(1) {
+            TokenKind::Symbol("*") => ends_item(2),
+            TokenKind::Symbol("(" | "$") | TokenKind::Number(_) | TokenKind::Text(_) => true,
+            TokenKind::Word(_) if is_word(1, &["NOT"]) => !is_word(2, &["IN", "LIKE", "ILIKE", "BETWEEN"]),
+            TokenKind::Word(_) if is_word(1, &["NULL", "TRUE", "FALSE"]) => true,
+            TokenKind::Word(_)
+                if is_word(1, &["AS", "FROM", "IS", "IN", "LIKE", "ILIKE", "BETWEEN", "AND", "OR", "AT", "ORDER"]) =>
+            {
+                false
+            }
+            TokenKind::Word(_) | TokenKind::QuotedName(_) => !ends_item(2) || *self.peek(2) == TokenKind::Symbol(")"),
+            TokenKind::Symbol(_) | TokenKind::End => false,
+        };
+        if is_keyword && self.sees("ALL") {
+            self.advance();
+        }
     }
 
     /// As in PostgreSQL, null is larger than every value.

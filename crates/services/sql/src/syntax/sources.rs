@@ -23,17 +23,16 @@ const JOINS_MAX: usize = 20;
 impl SqlParser<'_> {
     pub(super) fn source_name(&mut self) -> Checked<SourceName> {
         let start = self.span();
-        let is_series = self.sees("GENERATE_SERIES (") || self.sees("LATERAL GENERATE_SERIES (");
+        let is_lateral = self.sees("LATERAL") && *self.peek(2) == TokenKind::Symbol("(") && !self.sees("LATERAL JOIN");
+        if self.sees("LATERAL (") {
+            return Err(start.error("LATERAL is not supported; join a subquery that has GROUP BY or ROW_NUMBER"));
+        } else if is_lateral {
+            self.advance();
+        }
         let mut source = if self.takes("(") {
             SourceName::unnamed(SourceRows::Query(self.subquery()?), start)
-        } else if self.takes("UNNEST (") || self.takes("LATERAL UNNEST (") {
-            let array = self.term()?;
-            self.require(")").map(|()| SourceName::unnamed(SourceRows::Unnest(array), start))?
-        } else if self.takes("GENERATE_SERIES (") || self.takes("LATERAL GENERATE_SERIES (") {
-            let arguments = self.list_until(")", Self::term)?;
-            SourceName::unnamed(SourceRows::Unnest(self.made(call_of("SERIES", start), arguments, start)?), start)
-        } else if self.sees("LATERAL (") || self.sees("LATERAL") && *self.peek(2) == TokenKind::Symbol("(") {
-            return Err(start.error("LATERAL is not supported; join a subquery that has GROUP BY or ROW_NUMBER"));
+        } else if *self.peek(1) == TokenKind::Symbol("(") {
+            self.function_source()?
         } else {
             SourceName { name: self.topic_like()?, ..SourceName::unnamed(SourceRows::Named, start) }
         };
@@ -41,15 +40,27 @@ impl SqlParser<'_> {
         source.is_present = is_named && self.takes("AS OF NOW");
         source.alias = self.alias()?;
         source.is_present |= is_named && self.takes("AS OF NOW");
-        // In `UNNEST(tags) AS t(tag)`, the second name is that of the column.
-        if matches!(source.rows, SourceRows::Unnest(_)) && self.takes("(") {
-            source.name = self.identifier()?;
-            self.require(")")?;
-        } else if let SourceRows::Query(select) = &mut source.rows {
-            select.column_names = self.column_names()?;
-        } else if is_series && source.alias.is_none() {
-            "generate_series".clone_into(&mut source.name.typed);
+        match &mut source.rows {
+            SourceRows::Unnest(_, names) => *names = self.column_names()?,
+            SourceRows::Query(select) => select.column_names = self.column_names()?,
+            SourceRows::Named | SourceRows::One | SourceRows::Combined(..) => {}
         }
+        Ok(source)
+    }
+
+    fn function_source(&mut self) -> Checked<SourceName> {
+        let start = self.span();
+        let function = self.identifier()?;
+        self.require("(")?;
+        let mut arguments = self.list_until(")", Self::term)?;
+        let own = function.name();
+        let term = match own.as_str() {
+            "UNNEST" if arguments.len() == 1 => arguments.remove(0),
+            "GENERATE_SERIES" => self.made(call_of("SERIES", start), arguments, start)?,
+            _ => self.made(TermForm::Call(function), arguments, start)?,
+        };
+        let mut source = SourceName::unnamed(SourceRows::Unnest(term, Vec::new()), start);
+        source.name.typed = if own.contains("_ELEMENTS") { "value".to_owned() } else { own.to_lowercase() };
         Ok(source)
     }
 

@@ -75,6 +75,68 @@ fn long_computation_is_stopped_in_its_middle() {
     }
 }
 
+/// Returns how often a query looks at the clock, which is a measure of its work.
+fn work(bench: &TestBench, select: &str) -> usize {
+    let looks = Arc::new(AtomicUsize::new(0));
+    let counted = looks.clone();
+    let stop = Arc::new(move || (counted.fetch_add(1, Ordering::Relaxed) == usize::MAX).then(String::new));
+    bench.select_within(select, QueryBudget::new(usize::MAX, Some(stop))).unwrap();
+    looks.load(Ordering::Relaxed)
+}
+
+#[test]
+fn work_grows_with_the_rows_and_not_with_their_square() {
+    let bench = TestBench::default();
+    for select in [
+        "SELECT MAX(x) OVER (ORDER BY x ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING) FROM n",
+        "SELECT AVG(x) OVER (ORDER BY x ROWS 1000 PRECEDING) FROM n",
+        "SELECT COUNT(DISTINCT x) OVER (ORDER BY x ROWS 1000 PRECEDING) FROM n",
+        "SELECT MEDIAN(x) OVER () FROM n",
+        "SELECT COUNT(*) FROM n a, n b, n c WHERE a.x = c.x AND b.x = c.x",
+        "SELECT COUNT(*) FROM n a, n b WHERE a.x = b.x AND a.x < 9 OR a.x = b.x AND b.x > 20",
+        "SELECT COUNT(*) FROM n a WHERE EXISTS (SELECT 1 FROM n b WHERE a.x = b.x AND a.x + b.x > 9)",
+    ] {
+        let of = |rows| work(&bench, &format!("WITH n AS (SELECT x FROM GENERATE_SERIES(1, {rows}) x) {select}"));
+
+        assert!(of(4000) < 6 * of(1000), "{select}");
+    }
+}
+
+#[test]
+fn long_frame_has_the_aggregate_of_its_rows() {
+    let bench = TestBench::default();
+    for call in ["SUM(v)", "MIN(v)", "MAX_BY(x, v)", "COUNT(DISTINCT v)", "MEDIAN(v)", "LATEST_BY_OFFSET(v, 2)"] {
+        let select = format!(
+            "WITH n AS (SELECT x, NULLIF(x * x % 23, 4) AS v FROM GENERATE_SERIES(1, 200) x) SELECT COUNT(*)
+             FROM (SELECT x AS y, {call} OVER (ORDER BY x ROWS BETWEEN 70 PRECEDING AND 3 FOLLOWING) AS moving FROM n)
+             WHERE moving = (SELECT {call} FROM n WHERE x BETWEEN y - 70 AND y + 3)"
+        );
+
+        assert_eq!(bench.select(&select).unwrap().rows, [[Value::Int64(200)]], "{call}");
+    }
+}
+
+#[test]
+fn table_keeps_only_the_rows_that_meet_its_conditions() {
+    let mut bench = numbers();
+    bench.run_all("CREATE TABLE t AS SELECT x, COUNT(*) AS c FROM n GROUP BY x");
+    for select in [
+        "SELECT c FROM t WHERE x % 500 = 7 AND x > 9",
+        "SELECT c FROM n LEFT JOIN t AS OF NOW ON n.x = t.x WHERE n.x = 7",
+    ] {
+        assert_eq!(bench.select_within(select, QueryBudget::new(20_000, None)).unwrap().rows.len(), 1, "{select}");
+    }
+}
+
+#[test]
+fn queries_that_double_with_each_level_are_refused() {
+    let levels =
+        (1..40).map(|level| format!(", q{level} AS (SELECT * FROM q{0} UNION ALL SELECT * FROM q{0})", level - 1));
+    let select = format!("WITH q0 AS (SELECT 1 AS x){} SELECT * FROM q39", String::from_iter(levels));
+
+    assert!(TestBench::default().select(&select).is_err_and(|error| error.to_string().contains("too large")));
+}
+
 fn stored_query(bench: &TestBench) -> StoredQuery {
     bench.catalog.queries().find(|(_, query)| query.target.name == "T").unwrap().1.clone()
 }

@@ -15,6 +15,8 @@ mod model;
 mod queries;
 #[cfg(test)]
 mod records;
+#[cfg(test)]
+mod rewrites;
 mod script;
 #[cfg(test)]
 mod selects;

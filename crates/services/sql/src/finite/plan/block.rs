@@ -1,29 +1,42 @@
 //! Plans the clauses from `SELECT` to `HAVING`.
 
+use super::inputs::FromClause;
 use super::ordering::{ResultOrder, output_position};
 use super::planner::FinitePlanner;
 use crate::bare::ResultColumn;
-use crate::error::{Checked, SqlError};
-use crate::expression::{Binder, Expression};
-use crate::finite::operators::{FiniteQuery, RowOperator, RowStep};
+use crate::error::{Checked, Span, SqlError};
+use crate::expression::{Binder, ColumnScope, Expression, Operator};
+use crate::finite::operators::{RowOperator, RowStep};
 use crate::plan::{Grouping, OutputColumn, Projector, Purpose, check_running, check_single_row, group_keys, plan};
-use crate::syntax::tree::{Identifier, Select, SelectItem, SourceRows, Term};
+use crate::syntax::tree::{Identifier, Select, SelectItem, SourceRows, Term, TermForm};
+use std::ops::Range;
 
-/// The expressions behind `FROM`, before their calls are taken out of them.
-struct BlockClauses {
-    filter: Option<Expression>,
-    grouping: Option<Grouping>,
-    having: Option<Expression>,
+/// The most operators within each other. A run recurses for each one.
+const DEPTH_MAX: usize = 100;
+
+/// A query whose expressions still name the columns of its sources.
+pub(super) struct BoundBlock {
+    pub(super) columns: Vec<ResultColumn>,
+    pub(super) plain_names: Vec<String>,
+    pub(super) from: FromClause,
+    pub(super) filter: Vec<Expression>,
+    pub(super) grouping: Option<Grouping>,
+    /// The positions of the keys of `ROLLUP`.
+    rollup: Range<usize>,
+    pub(super) having: Option<Expression>,
     /// The keys of the order, and then the outputs.
-    values: Vec<OutputColumn>,
+    pub(super) values: Vec<OutputColumn>,
+    pub(super) order: ResultOrder,
+    pub(super) span: Span,
 }
 
 impl FinitePlanner<'_> {
-    pub(super) fn block(&self, select: &Select) -> Checked<FiniteQuery> {
-        let (from, scope) = self.from(select)?;
+    pub(super) fn block(&self, select: &Select, outer: Option<&ColumnScope>) -> Checked<BoundBlock> {
+        let (from, scope) = self.from(select, outer)?;
         if select.from.rows == SourceRows::One && select.items.iter().any(|item| matches!(item, SelectItem::All(..))) {
             return Err(select.span.error("SELECT * needs FROM"));
         }
+        let select = &*without_all(select, &scope);
         let mut binder = Binder::new(&scope, &self.types, self.rules());
         binder.windows = &select.named_windows;
         let mut projector = Projector::new(&scope);
@@ -31,14 +44,27 @@ impl FinitePlanner<'_> {
         let Projector { outputs, plain_names, .. } = projector;
         let columns = result_columns(&outputs);
         let order = ResultOrder::bind(select, &outputs, &plain_names, &mut binder)?;
-        let mut clauses = BlockClauses::bind(select, &mut binder, [order.keys.clone(), outputs].concat())?;
-        let (rows, width) = from.operators(&mut clauses.of_input_rows(), select.filter.is_some());
-        let rows = order.apply(select, clauses.operators(select, rows, width)?, &columns);
-        Ok(FiniteQuery { columns, plain_names, rows, depth: 0 })
+        let values = [order.keys.clone(), outputs].concat();
+        let mut condition = |term: &Option<Term>| term.as_ref().map(|term| binder.condition(term)).transpose();
+        let filter = condition(&select.filter)?.map_or(Vec::new(), |filter| filter.tests());
+        let having = condition(&select.having)?;
+        let has_aggregates = values.iter().any(|it| it.value.find(&Expression::is_aggregate).is_some());
+        let is_grouped = has_aggregates || having.is_some() || !select.group_by.is_empty();
+        let grouping = is_grouped.then(|| self.grouping(select, &scope, &mut binder)).transpose()?;
+        filter.iter().chain(grouping.iter().flat_map(|grouping| &grouping.keys)).try_for_each(check_single_row)?;
+        let (rollup, span) = (select.rollup.clone(), select.span);
+        Ok(BoundBlock { columns, plain_names, from, filter, grouping, rollup, having, values, order, span })
+    }
+
+    /// The alias of an output hides a column of the outer query.
+    fn grouping(&self, select: &Select, scope: &ColumnScope, binder: &mut Binder<'_>) -> Checked<Grouping> {
+        let own = scope.outer.is_some().then(|| ColumnScope { outer: None, ..scope.clone() });
+        let keys = own.and_then(|own| group_keys(select, &mut Binder::new(&own, &self.types, self.rules())).ok());
+        keys.map_or_else(|| group_keys(select, binder), Ok).map(Grouping::by)
     }
 
     /// Lets a topology compute the rows. A key of their order that is no output becomes a further item of its `SELECT`.
-    pub(super) fn windowed(&self, select: &Select) -> Checked<FiniteQuery> {
+    pub(super) fn windowed(&self, select: &Select) -> Checked<BoundBlock> {
         let mut inner =
             Select { with: Vec::new(), distinct: None, order_by: Vec::new(), limit: None, offset: 0, ..select.clone() };
         check_running(&inner)?;
@@ -59,11 +85,87 @@ impl FinitePlanner<'_> {
         }
         let plan = self.definer.with_gaps(planned(&inner)?, select);
         let column = |at: usize| OutputColumn { name: String::new(), value: plan.outputs[at].value.as_column(at) };
-        let values = positions.iter().copied().chain(0..names.len()).map(column).collect();
-        let order = ResultOrder { keys: positions.into_iter().map(column).collect() };
-        let rows = RowOperator::Topology(plan.into(), inner.into()).then(RowStep::Project(values));
-        Ok(FiniteQuery { rows: order.apply(select, rows, &columns), columns, plain_names: names, depth: 0 })
+        Ok(BoundBlock {
+            values: positions.iter().copied().chain(0..names.len()).map(column).collect(),
+            order: ResultOrder::by(select, positions.into_iter().map(column).collect()),
+            from: FromClause { first: RowOperator::Topology(plan.into(), inner.into()), joins: Vec::new() },
+            columns,
+            plain_names: names,
+            filter: Vec::new(),
+            grouping: None,
+            rollup: 0..0,
+            having: None,
+            span: select.span,
+        })
     }
+
+    pub(super) fn rows_of(&self, block: BoundBlock) -> Checked<RowOperator> {
+        let BoundBlock { from, filter, grouping, rollup, mut having, mut values, order, span, .. } = block;
+        let mut rows = self.joined_rows(from, filter)?;
+        if let Some(mut grouping) = grouping {
+            let mut all = having.iter_mut().chain(values.iter_mut().map(|output| &mut output.value));
+            all.try_for_each(|expression| grouping.rewrite(expression))?;
+            grouping.aggregates.iter().flat_map(|call| &call.operands).try_for_each(check_single_row)?;
+            rows = self.step(rows, RowStep::Group(grouping, rollup))?;
+        }
+        having.iter().try_for_each(check_single_row)?;
+        rows = self.filter(rows, having.iter().flat_map(Expression::tests).collect())?;
+        let ranks = take_calls(&mut values, Expression::is_over, rows.width())?;
+        let arrays = take_calls(&mut values, Expression::makes_rows, rows.width() + ranks.len())?;
+        let last_steps = order.steps(&values);
+        let steps = [
+            (!ranks.is_empty()).then_some(RowStep::Over(ranks)),
+            (!arrays.is_empty()).then_some(RowStep::Explode(arrays)),
+            Some(RowStep::Project(values)),
+        ];
+        rows = steps.into_iter().flatten().chain(last_steps).try_fold(rows, |rows, step| self.step(rows, step))?;
+        if rows.depth() > DEPTH_MAX {
+            return Err(span.error(format!("the query has more than {DEPTH_MAX} operators within each other")));
+        }
+        Ok(rows)
+    }
+}
+
+impl BoundBlock {
+    pub(super) fn expressions_mut(&mut self) -> impl Iterator<Item = &mut Expression> {
+        let keys = self.grouping.iter_mut().flat_map(|grouping| &mut grouping.keys);
+        let values = self.values.iter_mut().map(|output| &mut output.value);
+        self.from.expressions_mut().chain(&mut self.filter).chain(keys).chain(&mut self.having).chain(values)
+    }
+
+    /// Computes the query apart for each combination of some keys, which become its first outputs.
+    pub(super) fn partition_by(&mut self, keys: Vec<Expression>) -> Checked<()> {
+        if !keys.is_empty() && !self.rollup.is_empty() {
+            return Err(self.span.unsupported("ROLLUP in a subquery that uses the query around it"));
+        }
+        self.grouping.iter_mut().for_each(|grouping| drop(grouping.keys.splice(..0, keys.clone())));
+        for OutputColumn { value, .. } in &mut self.values {
+            value.replace(&mut |part| {
+                let Operator::Over(site, clause) = &part.operator else { return None };
+                let mut clause = clause.clone();
+                clause.partition_keys += keys.len();
+                let (operator, operands) = (Operator::Over(site.clone(), clause), [&keys[..], &part.operands].concat());
+                Some(Expression { operator, operands, of: part.of.clone(), span: part.span })
+            });
+        }
+        self.order.partition_keys = keys.len();
+        let first = self.order.keys.len();
+        self.values.splice(first..first, keys.into_iter().map(|value| OutputColumn { name: String::new(), value }));
+        Ok(())
+    }
+}
+
+/// In `SELECT ALL x`, the parser cannot know whether a source has a column `ALL`.
+fn without_all<'a>(select: &'a Select, scope: &ColumnScope) -> std::borrow::Cow<'a, Select> {
+    let mut select = std::borrow::Cow::Borrowed(select);
+    if let Some(SelectItem::One(term, Some(alias))) = select.items.first()
+        && scope.is_keyword_all(term)
+    {
+        let mut column = Term::literal(ottla_connector::Value::Null, alias.span);
+        column.form = TermForm::Column(alias.clone());
+        select.to_mut().items[0] = SelectItem::One(column, None);
+    }
+    select
 }
 
 fn hidden_item(term: &Term, number: usize) -> SelectItem {
@@ -77,58 +179,19 @@ fn result_columns(outputs: &[OutputColumn]) -> Vec<ResultColumn> {
     outputs.iter().map(|it| ResultColumn { name: it.name.clone(), of: it.value.of.clone() }).collect()
 }
 
-impl BlockClauses {
-    fn bind(select: &Select, binder: &mut Binder<'_>, values: Vec<OutputColumn>) -> Checked<BlockClauses> {
-        let filter = select.filter.as_ref().map(|term| binder.condition(term)).transpose()?;
-        let having = select.having.as_ref().map(|term| binder.condition(term)).transpose()?;
-        let has_aggregates = values.iter().any(|it| it.value.find(&Expression::is_aggregate).is_some());
-        let is_grouped = has_aggregates || having.is_some() || !select.group_by.is_empty();
-        let grouping = is_grouped.then(|| group_keys(select, binder).map(Grouping::by)).transpose()?;
-        filter.iter().chain(grouping.iter().flat_map(|grouping| &grouping.keys)).try_for_each(check_single_row)?;
-        Ok(BlockClauses { filter, grouping, having, values })
+/// Replaces some calls by the columns from `first` on, and returns the different ones.
+fn take_calls(
+    values: &mut [OutputColumn],
+    is_wanted: fn(&Expression) -> bool,
+    first: usize,
+) -> Checked<Vec<Expression>> {
+    let mut calls: Vec<Expression> = Vec::new();
+    for OutputColumn { value, .. } in values {
+        value.replace(&mut |part| {
+            let known = is_wanted(part).then(|| calls.iter().position(|known| known == part))?;
+            calls.extend(known.is_none().then(|| part.clone()));
+            Some(part.as_column(first + known.unwrap_or(calls.len() - 1)))
+        });
     }
-
-    /// Returns all expressions, which still name the columns of the sources. That of `WHERE` comes first.
-    fn of_input_rows(&mut self) -> Vec<&mut Expression> {
-        let keys = self.grouping.iter_mut().flat_map(|grouping| &mut grouping.keys);
-        self.filter
-            .iter_mut()
-            .chain(keys)
-            .chain(&mut self.having)
-            .chain(self.values.iter_mut().map(|it| &mut it.value))
-            .collect()
-    }
-
-    fn operators(mut self, select: &Select, mut rows: RowOperator, mut width: usize) -> Checked<RowOperator> {
-        rows = self.filter.take().into_iter().fold(rows, |rows, filter| rows.then(RowStep::Filter(filter)));
-        if let Some(mut grouping) = self.grouping.take() {
-            self.of_input_rows().into_iter().try_for_each(|expression| grouping.rewrite(expression))?;
-            grouping.aggregates.iter().flat_map(|call| &call.operands).try_for_each(check_single_row)?;
-            width = grouping.keys.len() + grouping.aggregates.len();
-            rows = rows.then(RowStep::Group(grouping, select.rollup.clone()));
-        }
-        if let Some(having) = self.having.take() {
-            rows = check_single_row(&having).map(|()| rows.then(RowStep::Filter(having)))?;
-        }
-        let ranks = self.take_calls(Expression::is_over, width)?;
-        let arrays = self.take_calls(Expression::makes_rows, width + ranks.len())?;
-        let steps = [
-            (!ranks.is_empty()).then_some(RowStep::Over(ranks)),
-            (!arrays.is_empty()).then_some(RowStep::Explode(arrays)),
-        ];
-        Ok(steps.into_iter().flatten().fold(rows, RowOperator::then).then(RowStep::Project(self.values)))
-    }
-
-    /// Replaces some calls by the columns from `first` on, and returns the different ones.
-    fn take_calls(&mut self, is_wanted: fn(&Expression) -> bool, first: usize) -> Checked<Vec<Expression>> {
-        let mut calls: Vec<Expression> = Vec::new();
-        for OutputColumn { value, .. } in &mut self.values {
-            value.replace(&mut |part| {
-                let known = is_wanted(part).then(|| calls.iter().position(|known| known == part))?;
-                calls.extend(known.is_none().then(|| part.clone()));
-                Some(part.as_column(first + known.unwrap_or(calls.len() - 1)))
-            });
-        }
-        calls.iter().flat_map(|call| &call.operands).try_for_each(check_single_row).map(|()| calls)
-    }
+    calls.iter().flat_map(|call| &call.operands).try_for_each(check_single_row).map(|()| calls)
 }

@@ -1,59 +1,50 @@
 //! Plans `FROM`. The row of a join has the values of all sources, one behind the other.
 
-use super::inputs::{FromClause, FromInput};
+use super::inputs::{FromClause, FromInput, FromJoin};
 use super::planner::FinitePlanner;
 use crate::bare::ResultColumn;
 use crate::catalog::Relation;
-use crate::error::{Checked, Span};
+use crate::error::{Checked, Span, SqlError};
 use crate::expression::{Binder, ColumnScope, Expression, Operator, ScopeColumn};
-use crate::finite::operators::{FiniteQuery, RecordBounds, RowOperator, RowStep, TopicScan};
-use crate::plan::{PlannedSource, QueryPlan, SourceField, check_single_row};
+use crate::finite::operators::{FiniteQuery, RowOperator, TopicScan};
+use crate::plan::{PlannedSource, Purpose, QueryPlan, SourceField, check_single_row};
 use crate::syntax::tree::{Comparison, Identifier, JoinClause, JoinKind, RelationKind, Select, SourceName, SourceRows};
 use crate::types::SqlType;
-use std::ops::Range;
 use std::rc::Rc;
 
 impl FinitePlanner<'_> {
-    pub(super) fn from(&self, select: &Select) -> Checked<(FromClause, ColumnScope)> {
-        if let Some(joined) = self.joined_by_time(select)? {
-            return Ok(joined);
+    pub(super) fn from(&self, select: &Select, outer: Option<&ColumnScope>) -> Checked<(FromClause, ColumnScope)> {
+        let outer = outer.cloned().map(Rc::new);
+        if let Some((first, scope)) = self.joined_by_time(select)? {
+            return Ok((FromClause { first, joins: Vec::new() }, ColumnScope { outer, ..scope }));
         }
-        let mut scope = ColumnScope::default();
-        if matches!(select.from.rows, SourceRows::Unnest(_)) {
-            let mut from =
-                FromClause { inputs: vec![(FromInput::One, 0..0)], joins: vec![(JoinKind::Inner, Vec::new())] };
-            from.inputs.push(self.input(&select.from, &mut scope)?);
-            return self.with_joins(from, select, scope);
-        }
-        let from = FromClause { inputs: vec![self.input(&select.from, &mut scope)?], joins: Vec::new() };
-        self.with_joins(from, select, scope)
-    }
-
-    fn with_joins(
-        &self,
-        mut from: FromClause,
-        select: &Select,
-        mut scope: ColumnScope,
-    ) -> Checked<(FromClause, ColumnScope)> {
+        let mut scope = ColumnScope { outer, ..ColumnScope::default() };
+        let mut from = match self.input(&select.from, &mut scope)? {
+            FromInput::Rows(first) => FromClause { first, joins: Vec::new() },
+            input => FromClause {
+                first: RowOperator::One,
+                joins: vec![FromJoin { kind: JoinKind::Inner, input, conditions: Vec::new() }],
+            },
+        };
         for clause in &select.joins {
-            if matches!(clause.source.rows, SourceRows::Unnest(_)) && clause.kind != JoinKind::Inner {
+            if matches!(clause.source.rows, SourceRows::Unnest(..)) && clause.kind != JoinKind::Inner {
                 return Err(clause.source.name.span.unsupported("an outer join with UNNEST"));
             }
             let left = scope.clone();
-            from.inputs.push(self.input(&clause.source, &mut scope)?);
+            let input = self.input(&clause.source, &mut scope)?;
             let on = Binder::new(&scope, &self.types, self.rules()).condition(&clause.on)?;
             check_single_row(&on)?;
-            let mut conditions: Vec<Expression> = on.conjuncts().into_iter().cloned().collect();
+            let mut conditions = on.tests();
             for name in clause.using.iter().rev() {
                 conditions.push(merge_columns(name, clause.kind, &left, &mut scope)?);
             }
-            from.joins.push((clause.kind, conditions));
+            from.joins.push(FromJoin { kind: clause.kind, input, conditions });
         }
         Ok((from, scope))
     }
 
     /// Returns the joins as a topology if a stored query could have them, so that both have the same rows and columns.
-    fn joined_by_time(&self, select: &Select) -> Checked<Option<(FromClause, ColumnScope)>> {
+    fn joined_by_time(&self, select: &Select) -> Checked<Option<(RowOperator, ColumnScope)>> {
         if select.joins.is_empty() {
             return Ok(None);
         }
@@ -71,12 +62,8 @@ impl FinitePlanner<'_> {
                     scope.columns.iter().chain(&scope.fallbacks).map(|it| it.value.clone()).collect();
                 values.retain(|value| value.column().is_some());
                 values.sort_by_key(Expression::column);
-                let input = FromInput::Topology(
-                    self.definer.with_gaps(plan, select).into(),
-                    Select::all_of(SourceRows::One, select.span).into(),
-                    values,
-                );
-                Ok(Some((FromClause { inputs: vec![(input, 0..scope.width)], joins: Vec::new() }, scope)))
+                values.dedup_by_key(|value| value.column());
+                Ok(Some((RowOperator::TimedJoins(self.definer.with_gaps(plan, select).into(), values), scope)))
             }
             (Some(Err(error)), Some(clause)) if clause.within.is_some() => Err(error),
             (_, Some(clause)) if clause.within.is_some() => {
@@ -95,22 +82,28 @@ impl FinitePlanner<'_> {
     }
 
     /// Adds the columns of a source to a scope.
-    fn input(&self, source: &SourceName, scope: &mut ColumnScope) -> Checked<(FromInput, Range<usize>)> {
-        let first = scope.width;
-        let input = match &source.rows {
-            SourceRows::One => FromInput::One,
-            SourceRows::Query(select) => of_query(self.query(select)?.into(), source, scope)?,
-            SourceRows::Combined(first, others) => of_query(self.combined(first, others)?.into(), source, scope)?,
-            SourceRows::Unnest(term) => {
-                unnested(Binder::new(scope, &self.types, self.rules()).bind(term)?, source, scope)?
+    fn input(&self, source: &SourceName, scope: &mut ColumnScope) -> Checked<FromInput> {
+        let is_within_subquery = scope.outer.is_some();
+        let explained = |error: SqlError| if is_within_subquery { error.in_subquery() } else { error };
+        Ok(FromInput::Rows(match &source.rows {
+            SourceRows::One => RowOperator::One,
+            SourceRows::Query(select) => of_query(self.query(select).map_err(explained)?, source, scope)?,
+            SourceRows::Combined(first, others) => {
+                of_query(self.combined(first, others).map_err(explained)?, source, scope)?
+            }
+            SourceRows::Unnest(term, names) => {
+                let array = Binder::new(scope, &self.types, self.rules()).bind(term)?;
+                return unnested(array, names, source, scope).map(FromInput::Unnest);
             }
             SourceRows::Named => match self.named_query(&source.name) {
                 Some(_) if source.is_present => return Err(source.name.span.error("a query of WITH has no AS OF NOW")),
-                Some(query) => of_query(query, source, scope)?,
+                Some(query) => {
+                    let (columns, plain_names) = (query.columns.clone(), query.plain_names.clone());
+                    of_query(FiniteQuery { columns, plain_names, rows: self.copy(&query.rows)? }, source, scope)?
+                }
                 None => of_topic(self.relation(&source.name)?, source, scope)?,
             },
-        };
-        Ok((input, first..scope.width))
+        }))
     }
 }
 
@@ -128,64 +121,93 @@ fn join_by_time<'a>(select: &'a Select, relations: &[Option<Relation>]) -> Optio
         .map(|(join, _)| join)
 }
 
-fn of_query(query: Rc<FiniteQuery>, source: &SourceName, scope: &mut ColumnScope) -> Checked<FromInput> {
+fn of_query(query: FiniteQuery, source: &SourceName, scope: &mut ColumnScope) -> Checked<RowOperator> {
     let own = Some(scope.add_source(source.alias.as_ref().unwrap_or(&source.name).name(), source.name.span)?);
-    let mut values = Vec::new();
     for (ResultColumn { name: unique, of }, plain) in query.columns.iter().zip(&query.plain_names) {
         let is_shared = query.plain_names.iter().filter(|other| *other == plain).count() > 1;
         let name = if is_shared { unique } else { plain }.clone();
-        values.push(Expression::leaf(Operator::Column(values.len()), of.clone(), source.name.span));
         let value = scope.next_position(of.clone());
         scope.columns.push(ScopeColumn { source: own, name, value, is_listed: true });
     }
-    Ok(FromInput::Query(query, values))
+    Ok(query.rows)
 }
 
-fn unnested(array: Expression, source: &SourceName, scope: &mut ColumnScope) -> Checked<FromInput> {
-    let SqlType::Array(items) = &array.of else {
-        return Err(array.span.error(format!("UNNEST needs an array, but this is {}", array.of)));
+/// Adds the columns of the items of an array, or of the rows that a function makes. `names` are those behind the alias.
+fn unnested(
+    array: Expression,
+    names: &[Identifier],
+    source: &SourceName,
+    scope: &mut ColumnScope,
+) -> Checked<Expression> {
+    let function = array.site().filter(|_| array.makes_rows()).map(|site| site.function.name);
+    let items = match &array.of {
+        of if function.is_some() => of,
+        SqlType::Array(items) => items,
+        of => return Err(array.span.error(format!("UNNEST needs an array, but this is {of}"))),
     };
-    let names = [Some(&source.name), source.alias.as_ref()];
-    let name =
-        names.into_iter().flatten().map(|it| it.typed.clone()).find(|it| !it.is_empty()).unwrap_or("unnest".to_owned());
+    let item = scope.next_position(items.clone());
+    let alias = source.alias.as_ref();
+    let mut columns = match items {
+        SqlType::Struct(fields) if function.is_some_and(|name| name.contains("_EACH")) => {
+            let field = |((name, of), at): (&(String, SqlType), _)| {
+                (name.clone(), item.clone().within(Operator::Field(at), of.clone()))
+            };
+            fields.iter().zip(0..).map(field).collect()
+        }
+        _ => vec![(alias.unwrap_or(&source.name).typed.clone(), item.clone())],
+    };
+    if let Some(name) = names.get(columns.len()) {
+        return Err(name.span.error(format!("the source has no column for the name {name}")));
+    }
+    columns.iter_mut().zip(names).for_each(|((name, _), given)| name.clone_from(&given.typed));
     // Without a name for its column, the alias stands for the item, so that `item.price` is a field.
-    let own = source.alias.as_ref().filter(|_| !source.name.typed.is_empty()).map(Identifier::name).unwrap_or_default();
-    let column = ScopeColumn {
-        source: Some(scope.add_source(own, array.span)?),
+    let is_item = names.is_empty() && columns.len() == 1 && function.is_none();
+    let own = Some(scope.add_source(alias.filter(|_| !is_item).map(Identifier::name).unwrap_or_default(), array.span)?);
+    scope.columns.extend(columns.into_iter().map(|(name, value)| ScopeColumn {
+        source: own,
         name,
-        value: scope.next_position((**items).clone()),
+        value,
         is_listed: true,
-    };
-    scope.columns.push(column);
-    check_single_row(&array).map(|()| FromInput::Unnest(array))
+    }));
+    // As in PostgreSQL, the items of a JSON array are also called `value`.
+    let is_json = function.is_some_and(|name| name.contains("_ELEMENTS"));
+    scope.fallbacks.extend(is_json.then(|| ScopeColumn {
+        source: own,
+        name: "value".to_owned(),
+        value: item,
+        is_listed: false,
+    }));
+    if function.is_some() { array.operands.iter().try_for_each(check_single_row) } else { check_single_row(&array) }
+        .map(|()| array)
 }
 
 /// The present table of a database's changes has the columns of `after`.
-fn of_topic(relation: Relation, source: &SourceName, scope: &mut ColumnScope) -> Checked<FromInput> {
+fn of_topic(relation: Relation, source: &SourceName, scope: &mut ColumnScope) -> Checked<RowOperator> {
     let position = |wanted: &str| relation.value.columns.iter().position(|(name, _)| name == wanted);
     let after = position("after")
         .filter(|_| source.is_present && relation.is_undeclared() && position("before").and(position("op")).is_some());
     let Some((at, whole @ SqlType::Struct(fields))) = after.map(|at| (at, &relation.value.columns[at].1)) else {
-        return PlannedSource::add(scope, source, relation).map(|planned| FromInput::Scan(planned.into()));
+        let mut planned = PlannedSource::add(scope, source, relation)?;
+        planned.keep_fields(|_| true, Purpose::Bare);
+        planned.needs_key = true;
+        return Ok(RowOperator::Scan(TopicScan::of(planned).into()));
     };
     let row = Expression::leaf(Operator::Column(0), whole.clone(), Span::default());
-    let exists = row.clone().within(Operator::IsNull, SqlType::Boolean).within(Operator::Not, SqlType::Boolean);
+    let exists = row.clone().not_null();
     let planned =
         PlannedSource { is_present: true, ..PlannedSource::of(relation.clone(), vec![SourceField::Value(at)]) };
-    let scan =
-        RowOperator::Scan(TopicScan { source: planned, bounds: RecordBounds::default(), needs_keys: true }.into());
-    let rows = scan.then(RowStep::Filter(exists)).with_values(
+    let scan = RowOperator::Scan(TopicScan { needs_keys: true, ..TopicScan::of(planned) }.into());
+    let rows = scan.filtered(vec![exists]).with_values(
         fields.iter().enumerate().map(|(at, (_, of))| row.clone().within(Operator::Field(at), of.clone())),
     );
     let query = FiniteQuery {
         columns: fields.iter().map(|(name, of)| ResultColumn { name: name.clone(), of: of.clone() }).collect(),
         plain_names: fields.iter().map(|(name, _)| name.clone()).collect(),
-        depth: rows.depth(),
         rows,
     };
     let last_segment =
         Identifier { typed: relation.name.rsplit('.').next().unwrap_or_default().to_owned(), ..source.name.clone() };
-    of_query(query.into(), &SourceName { name: last_segment, ..source.clone() }, scope)
+    of_query(query, &SourceName { name: last_segment, ..source.clone() }, scope)
 }
 
 /// Lets a name of `USING` stand for the column of either side, and returns the condition that both are equal.

@@ -1,15 +1,33 @@
 //! Plans `ORDER BY`, `DISTINCT`, `OFFSET` and `LIMIT`.
 
-use crate::bare::ResultColumn;
 use crate::error::Checked;
 use crate::expression::Binder;
-use crate::finite::operators::{RowOperator, RowStep};
+use crate::finite::operators::RowStep;
 use crate::plan::OutputColumn;
-use crate::syntax::tree::{Select, Term, TermForm};
+use crate::syntax::tree::{Select, SortOrder, Term, TermForm};
+use std::ops::Range;
 
 /// The keys of `ORDER BY` and then those of `DISTINCT ON`. They stand before the outputs until the rows are in order.
 pub(super) struct ResultOrder {
     pub(super) keys: Vec<OutputColumn>,
+    sort_orders: Vec<SortOrder>,
+    is_distinct: bool,
+    /// The positions of the rows that `OFFSET` and `LIMIT` leave.
+    pub(super) wanted: Range<u64>,
+    /// The rows are counted apart for each combination of so many first outputs.
+    pub(super) partition_keys: usize,
+}
+
+impl Default for ResultOrder {
+    fn default() -> ResultOrder {
+        ResultOrder {
+            keys: Vec::new(),
+            sort_orders: Vec::new(),
+            is_distinct: false,
+            wanted: 0..u64::MAX,
+            partition_keys: 0,
+        }
+    }
 }
 
 /// Returns the output that a term names, or whose position it is.
@@ -51,28 +69,42 @@ impl ResultOrder {
             let value = if keys.len() < select.order_by.len() { key.sortable() } else { key };
             keys.push(OutputColumn { name: String::new(), value });
         }
-        Ok(ResultOrder { keys })
+        Ok(ResultOrder::by(select, keys))
     }
 
-    /// Takes rows with the keys and these outputs, and returns the outputs of the wanted rows.
-    pub(super) fn apply(&self, select: &Select, rows: RowOperator, outputs: &[ResultColumn]) -> RowOperator {
+    pub(super) fn by(select: &Select, keys: Vec<OutputColumn>) -> ResultOrder {
+        ResultOrder {
+            keys,
+            sort_orders: select.order_by.iter().map(|(_, order)| *order).collect(),
+            is_distinct: select.distinct.is_some(),
+            wanted: select.offset..select.limit.map_or(u64::MAX, |limit| limit.saturating_add(select.offset)),
+            partition_keys: 0,
+        }
+    }
+
+    /// Returns the steps that take rows with these keys and outputs, and return the outputs of the wanted rows.
+    pub(super) fn steps(&self, values: &[OutputColumn]) -> Vec<RowStep> {
         let keys = self.keys.len();
-        let sort_keys = select.order_by.len();
-        let end = select.limit.map_or(u64::MAX, |limit| limit.saturating_add(select.offset));
+        let sort_keys = self.sort_orders.len();
         let has_distinct_on = keys > sort_keys;
-        let kept = if has_distinct_on { usize::MAX } else { end.try_into().unwrap_or(usize::MAX) };
-        let output_types = outputs.iter().map(|column| column.of.clone()).collect();
-        let key_types = self.keys[sort_keys..].iter().map(|key| key.value.of.clone()).collect();
+        let is_partitioned = self.partition_keys > 0;
+        let is_limited = self.wanted != (0..u64::MAX);
+        let kept = usize::try_from(self.wanted.end).ok().filter(|_| !has_distinct_on && !is_partitioned);
+        let distinct = |positions: Range<usize>, wanted| {
+            RowStep::Distinct(
+                positions.clone(),
+                values[positions].iter().map(|it| it.value.of.clone()).collect(),
+                wanted,
+            )
+        };
         let steps = [
-            (
-                select.distinct.is_some() && !has_distinct_on,
-                RowStep::Distinct(keys..keys + outputs.len(), output_types),
-            ),
-            (sort_keys > 0, RowStep::Sort(select.order_by.iter().map(|(_, order)| *order).collect(), kept)),
-            (has_distinct_on, RowStep::Distinct(sort_keys..keys, key_types)),
-            (select.limit.is_some() || select.offset > 0, RowStep::Limit(select.offset..end)),
-            (keys > 0, RowStep::Strip(keys)),
+            (self.is_distinct && !has_distinct_on).then(|| distinct(keys..values.len(), 0..1)),
+            (sort_keys > 0).then(|| RowStep::Sort(self.sort_orders.clone(), kept.unwrap_or(usize::MAX))),
+            has_distinct_on.then(|| distinct(sort_keys..keys + self.partition_keys, 0..1)),
+            (is_limited && is_partitioned).then(|| distinct(keys..keys + self.partition_keys, self.wanted.clone())),
+            (is_limited && !is_partitioned).then(|| RowStep::Limit(self.wanted.clone())),
+            (keys > 0).then(|| RowStep::Pick((keys..values.len()).collect())),
         ];
-        steps.into_iter().filter(|(is_needed, _)| *is_needed).fold(rows, |rows, (_, step)| rows.then(step))
+        steps.into_iter().flatten().collect()
     }
 }

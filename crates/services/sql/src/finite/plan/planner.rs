@@ -1,24 +1,25 @@
 //! What all queries of a statement share: its sources, the queries of `WITH`, and the subqueries of its expressions.
 
+use super::block::BoundBlock;
+use super::subqueries::WaitingSubquery;
 use crate::bare::ResultColumn;
 use crate::catalog::Relation;
 use crate::define::Definer;
-use crate::error::Checked;
-use crate::expression::{BindingRules, Expression, Operator, SubqueryPlanner, SubqueryResult};
+use crate::error::{Checked, SqlError};
+use crate::expression::{BindingRules, ColumnScope, Expression, Operator, SubqueryResult};
 use crate::finite::operators::{FiniteQuery, FiniteStatement, RowOperator};
+use crate::finite::rewrite::rewritten;
 use crate::plan::Purpose;
 use crate::settings::NULLS;
 use crate::syntax::tree::{Identifier, Select, SetOperator};
-use crate::types::{NamedTypes, SqlType};
-use std::cell::RefCell;
+use crate::types::NamedTypes;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// The most operators within each other. A run recurses for each one.
-const DEPTH_MAX: usize = 100;
-/// A correlated subquery is planned twice for each aggregate, so nested ones multiply.
-const SUBQUERIES_MAX: usize = 200;
+/// Each use of a query of `WITH` is a copy, so queries that use each other twice double with each level.
+const COPIED_PARTS_MAX: usize = 100_000;
 
 pub(crate) struct FinitePlanner<'a> {
     pub(super) definer: Definer<'a>,
@@ -28,7 +29,11 @@ pub(crate) struct FinitePlanner<'a> {
     relations: RefCell<BTreeMap<(String, bool), Relation>>,
     /// The queries of `WITH` that are visible, the innermost last.
     named: RefCell<Vec<(String, Rc<FiniteQuery>)>>,
-    subqueries: RefCell<Vec<(FiniteQuery, Arc<SubqueryResult>)>>,
+    pub(super) subqueries: RefCell<Vec<(RowOperator, Arc<SubqueryResult>)>>,
+    pub(super) waiting: RefCell<Vec<WaitingSubquery>>,
+    pub(super) subquery_count: Cell<usize>,
+    copied_parts: Cell<usize>,
+    rewrite: fn(RowOperator) -> RowOperator,
 }
 
 impl<'a> FinitePlanner<'a> {
@@ -41,16 +46,40 @@ impl<'a> FinitePlanner<'a> {
             relations: RefCell::default(),
             named: RefCell::default(),
             subqueries: RefCell::default(),
+            waiting: RefCell::default(),
+            subquery_count: Cell::default(),
+            copied_parts: Cell::default(),
+            rewrite: rewritten,
         }
     }
 
+    #[cfg(test)]
+    pub(crate) fn without_rewriting(self) -> FinitePlanner<'a> {
+        FinitePlanner { rewrite: |rows| rows, ..self }
+    }
+
     pub(crate) fn statement(&self, select: &Select) -> Checked<FiniteStatement> {
+        self.waiting.take();
+        self.subquery_count.take();
+        self.copied_parts.take();
         let query = self.query(select)?;
         let mut names = std::collections::BTreeSet::new();
         if let Some(column) = query.columns.iter().find(|column| !names.insert(&column.name)) {
             return Err(select.span.error(format!("there are two columns {}; rename one with AS", column.name)));
         }
-        Ok(FiniteStatement { query, subqueries: self.subqueries.take() })
+        let subqueries = self.subqueries.take().into_iter().map(|(rows, result)| ((self.rewrite)(rows), result));
+        Ok(FiniteStatement {
+            query: FiniteQuery { rows: (self.rewrite)(query.rows), ..query },
+            subqueries: subqueries.collect(),
+        })
+    }
+
+    pub(super) fn copy(&self, rows: &RowOperator) -> Checked<RowOperator> {
+        self.copied_parts.set(self.copied_parts.get() + rows.parts());
+        if self.copied_parts.get() > COPIED_PARTS_MAX {
+            return Err(SqlError::new("the statement is too large, because its queries use each other too often"));
+        }
+        Ok(rows.clone())
     }
 
     /// Gives an undeclared topic other columns in all later plans.
@@ -90,18 +119,29 @@ impl<'a> FinitePlanner<'a> {
     }
 
     pub(super) fn query(&self, select: &Select) -> Checked<FiniteQuery> {
+        let block = self.bound(select, None)?;
+        Ok(FiniteQuery {
+            columns: block.columns.clone(),
+            plain_names: block.plain_names.clone(),
+            rows: self.rows_of(block)?,
+        })
+    }
+
+    /// Binds a query that can also use the names of `outer`.
+    pub(super) fn bound(&self, select: &Select, outer: Option<&ColumnScope>) -> Checked<BoundBlock> {
         if select.emit.is_some() {
             return Err(select.span.error("a query within another one has no EMIT"));
         }
-        let outer = self.named.borrow().len();
+        let visible = self.named.borrow().len();
         let planned = select.with.iter().try_for_each(|named| {
             let query = self.query(&named.select)?;
             self.named.borrow_mut().push((named.name.name(), query.into()));
             Ok(())
         });
         let is_of_stream = select.window.is_some() || !select.partition_by.is_empty();
-        let planned = planned.and_then(|()| if is_of_stream { self.windowed(select) } else { self.block(select) });
-        self.named.borrow_mut().truncate(outer);
+        let planned =
+            planned.and_then(|()| if is_of_stream { self.windowed(select) } else { self.block(select, outer) });
+        self.named.borrow_mut().truncate(visible);
         let mut query = planned?;
         if let Some(name) = select.column_names.get(query.columns.len()) {
             return Err(name.span.error(format!("the query has no column for the name {name}")));
@@ -109,10 +149,6 @@ impl<'a> FinitePlanner<'a> {
         for ((column, plain), name) in query.columns.iter_mut().zip(&mut query.plain_names).zip(&select.column_names) {
             column.name.clone_from(&name.typed);
             plain.clone_from(&name.typed);
-        }
-        query.depth = query.rows.depth();
-        if query.depth > DEPTH_MAX {
-            return Err(select.span.error(format!("the query has more than {DEPTH_MAX} operators within each other")));
         }
         Ok(query)
     }
@@ -149,20 +185,6 @@ impl<'a> FinitePlanner<'a> {
             parts.into_iter().map(widened).collect(),
             columns.iter().map(|it| it.of.clone()).collect(),
         );
-        Ok(FiniteQuery { columns, plain_names, depth: rows.depth(), rows })
-    }
-}
-
-impl SubqueryPlanner for FinitePlanner<'_> {
-    fn subquery(&self, select: &Select, result: Arc<SubqueryResult>) -> Checked<Vec<SqlType>> {
-        if self.subqueries.borrow().len() >= SUBQUERIES_MAX {
-            return Err(select
-                .span
-                .error(format!("the statement needs more than {SUBQUERIES_MAX} subqueries; write a join")));
-        }
-        let query = self.query(select).map_err(crate::error::SqlError::in_subquery)?;
-        let types = query.columns.iter().map(|column| column.of.clone()).collect();
-        self.subqueries.borrow_mut().push((query, result));
-        Ok(types)
+        Ok(FiniteQuery { columns, plain_names, rows })
     }
 }

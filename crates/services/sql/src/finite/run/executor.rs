@@ -3,11 +3,12 @@
 use crate::bare::{ColumnTimes, FetchedRecord, RecordDoubts, ResultSink};
 use crate::budget::QueryBudget;
 use crate::catalog::Relation;
-use crate::error::SqlError;
+use crate::error::{Span, SqlError};
 use crate::expression::{EvaluationRules, Expression};
 use crate::finite::operators::{RecordBounds, RowOperator, RowStep};
 use crate::plan::OutputColumn;
 use crate::settings::TOLERANCE;
+use crate::syntax::tree::{Select, SourceRows};
 use crate::topology::Surroundings;
 use crate::types::{Computed, bad, row_bytes};
 use ottla_connector::Value;
@@ -135,7 +136,10 @@ impl RowExecutor<'_> {
             RowOperator::One => self.settle(take(Vec::new())),
             RowOperator::Scan(scan) => self.scan(scan, take),
             RowOperator::Topology(plan, select) => self.run_topology(plan, select, take),
-            RowOperator::Query(query) => self.run(&query.rows, take),
+            RowOperator::TimedJoins(plan, values) => {
+                let select = Select::all_of(SourceRows::One, Span::default());
+                self.run_topology(&plan.clone().with_fields(values.iter().cloned()), &select, take)
+            }
             RowOperator::Join(sides, join) => self.join(sides, join, take),
             RowOperator::Combine(parts, types) => self.combine(parts, types, take),
             RowOperator::Step(input, step) => self.step(input, step, take),
@@ -144,17 +148,22 @@ impl RowExecutor<'_> {
 
     fn step(&self, input: &RowOperator, step: &RowStep, take: RowTaker<'_>) -> Flow {
         match step {
-            RowStep::Filter(condition) => {
-                self.run(input, &mut |row| if self.holds(condition, &row)? { take(row) } else { Ok(()) })
+            RowStep::Filter(tests) => {
+                self.run(input, &mut |row| if self.meets(tests, &row)? { take(row) } else { Ok(()) })
+            }
+            RowStep::Prefilter(tests) => {
+                self.run(input, &mut |row| if self.may_meet(tests, &row) { take(row) } else { Ok(()) })
             }
             RowStep::Project(outputs) => self.project(input, outputs, take),
-            RowStep::Strip(count) => self.run(input, &mut |mut row| take(row.split_off(*count))),
+            RowStep::Pick(positions) => {
+                self.run(input, &mut |mut row| take(positions.iter().map(|at| std::mem::take(&mut row[*at])).collect()))
+            }
             RowStep::Explode(arrays) => self.run(input, &mut |row| self.explode(arrays, &row, take)),
             RowStep::Limit(wanted) => self.limit(input, wanted, take),
             RowStep::Group(grouping, rollup) => self.group(input, grouping, rollup, take),
             RowStep::Over(calls) => self.over(input, calls, take),
             RowStep::Sort(orders, kept) => self.sort(input, orders, *kept, take),
-            RowStep::Distinct(positions, types) => self.distinct(input, positions, types, take),
+            RowStep::Distinct(positions, types, wanted) => self.distinct(input, (positions, types), wanted, take),
         }
     }
 
@@ -183,8 +192,10 @@ impl RowExecutor<'_> {
         let mut arrays: Vec<_> = arrays.into_iter().map(items).collect();
         for _ in 0..arrays.iter().map(ExactSizeIterator::len).max().unwrap_or(0) {
             self.budget.produce(row_bytes(row))?;
-            take(row.iter().cloned().chain(arrays.iter_mut().map(|items| items.next().unwrap_or_default())).collect())?;
-            self.next_row()?;
+            let flow = take(
+                row.iter().cloned().chain(arrays.iter_mut().map(|items| items.next().unwrap_or_default())).collect(),
+            );
+            self.settle_part(flow)?;
         }
         Ok(())
     }
@@ -229,8 +240,14 @@ impl RowExecutor<'_> {
         all.iter().map(|expression| self.value(expression, row)).collect()
     }
 
-    pub(super) fn holds(&self, condition: &Expression, row: &[Value]) -> Computed<bool> {
-        condition.holds(row, self.rules())
+    pub(super) fn meets(&self, tests: &[Expression], row: &[Value]) -> Computed<bool> {
+        tests.iter().try_fold(true, |all, test| Ok(all && test.holds(row, self.rules())?))
+    }
+
+    /// Returns false only if a test is false or null. No part of it counts as null for its error.
+    pub(super) fn may_meet(&self, tests: &[Expression], row: &[Value]) -> bool {
+        let rules = EvaluationRules { is_lenient: false, ..self.rules() };
+        tests.iter().all(|test| test.holds(row, rules).unwrap_or(true))
     }
 
     /// Returns the result of an aggregate, which `errors.as.null` turns into null if it fails.
@@ -247,6 +264,11 @@ impl RowExecutor<'_> {
     /// Ends the work on a row that an operator has made from many records.
     pub(super) fn settle(&self, flow: Flow) -> Flow {
         self.settle_of(flow, || "a row".to_owned())
+    }
+
+    /// Ends the work on one of the rows that a row has become. Skipping it spares the others, and an error names their record.
+    pub(super) fn settle_part(&self, flow: Flow) -> Flow {
+        if self.skips { self.settle(flow) } else { flow.and_then(|()| self.next_row()) }
     }
 
     /// Ends the work on a row. If it has failed, it is skipped or ends the query.

@@ -1,8 +1,8 @@
 //! The operators with several inputs: joins, `UNION`, `INTERSECT` and `EXCEPT`.
 
-use super::executor::{EarlyEnd, Flow, HeldMemory, RowExecutor, RowTaker};
+use super::executor::{Flow, HeldMemory, RowExecutor, RowTaker};
 use crate::finite::operators::{HashJoin, RowOperator};
-use crate::syntax::tree::{JoinKind, SetOperator};
+use crate::syntax::tree::SetOperator;
 use crate::types::{GroupKey, RowKey, SqlType, row_bytes};
 use ottla_connector::Value;
 use std::collections::HashMap;
@@ -32,8 +32,7 @@ impl RowExecutor<'_> {
             Ok(())
         })?;
         self.run(left, &mut |row| self.look_up(row, join, &mut index, take))?;
-        let keeps_right = matches!(join.kind, JoinKind::Right | JoinKind::Outer);
-        let mut alone = index.rows.into_iter().filter(|(_, has_partner)| keeps_right && !has_partner);
+        let mut alone = index.rows.into_iter().filter(|(_, has_partner)| join.keeps(1) && !has_partner);
         alone.try_for_each(|(row, _)| self.settle(take(repeat_n(Value::Null, join.widths[0]).chain(row).collect())))
     }
 
@@ -44,13 +43,15 @@ impl RowExecutor<'_> {
             self.next_row()?;
             let joined = [&row[..], &index.rows[*at].0].concat();
             self.budget.produce(row_bytes(&joined))?;
-            if join.conditions.iter().try_fold(true, |all, it| Ok::<_, EarlyEnd>(all && self.holds(it, &joined)?))? {
+            // A pair that is skipped for its error counts as a partner.
+            let is_met = self.meets(&join.conditions, &joined);
+            if !matches!(is_met, Ok(false)) {
                 has_partner = true;
                 index.rows[*at].1 = true;
-                self.settle(take(joined))?;
+                is_met.map_or_else(|why| self.settle_part(Err(why.into())), |_| self.settle(take(joined)))?;
             }
         }
-        if has_partner || matches!(join.kind, JoinKind::Inner | JoinKind::Right) {
+        if has_partner || !join.keeps(0) {
             return Ok(());
         }
         take(row.into_iter().chain(repeat_n(Value::Null, join.widths[1])).collect())

@@ -1,6 +1,7 @@
 //! Pushes rows through the operators of a `SELECT` that ends, in the caller's thread.
 
 mod executor;
+mod frames;
 mod groups;
 mod joins;
 mod ranks;

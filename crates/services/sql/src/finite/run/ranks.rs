@@ -1,6 +1,7 @@
 //! `OVER`, with all rows in memory. They keep their order.
 
-use super::executor::{EarlyEnd, Flow, HeldMemory, RowExecutor, RowTaker};
+use super::executor::{Flow, HeldMemory, RowExecutor, RowTaker};
+use super::frames::MovingFrame;
 use crate::expression::{Expression, Operator};
 use crate::finite::operators::RowOperator;
 use crate::functions::{CallSite, FunctionBody, RankFunction};
@@ -17,13 +18,6 @@ struct RankedPartition<'a> {
     rows: &'a [RankedRow],
     site: &'a CallSite,
     clause: &'a OverClause,
-}
-
-/// The state of an aggregate for a range of rows.
-#[derive(Default)]
-struct FrameState {
-    rows: Range<usize>,
-    state: Value,
 }
 
 impl RowExecutor<'_> {
@@ -63,7 +57,8 @@ impl RowExecutor<'_> {
         rows: &mut [Vec<Value>],
         held: &mut HeldMemory<'_>,
     ) -> Flow {
-        let mut frame = FrameState::default();
+        let arguments = |at| partition.arguments(at);
+        let mut frame = MovingFrame::new(self, partition.site, &arguments);
         let mut peers = 0..0;
         for (rank, equal) in
             partition.rows.chunk_by(|(_, left), (_, right)| compare_sorted(left, right, orders).is_eq()).enumerate()
@@ -72,7 +67,7 @@ impl RowExecutor<'_> {
             for at in peers.clone() {
                 let value = match partition.site.function.body {
                     FunctionBody::OfRowsInOrder(function) => partition.ranked(function, at, &peers, rank),
-                    _ => self.aggregated(partition, partition.frame(at, &peers), &mut frame)?,
+                    _ => frame.result(partition.frame(at, &peers))?,
                 };
                 held.add(value.size())?;
                 rows[partition.rows[at].0].push(value);
@@ -80,30 +75,6 @@ impl RowExecutor<'_> {
             }
         }
         Ok(())
-    }
-
-    /// Only a frame whose start has moved is computed anew. A failure ends the query, because other rows depend on this one.
-    fn aggregated(
-        &self,
-        partition: &RankedPartition<'_>,
-        wanted: Range<usize>,
-        frame: &mut FrameState,
-    ) -> Result<Value, EarlyEnd> {
-        let site = partition.site;
-        let FunctionBody::Aggregate(aggregator) = site.function.body else {
-            unreachable!("the binder admits no other function")
-        };
-        if wanted.start != frame.rows.start {
-            *frame = FrameState { rows: wanted.start..wanted.start, state: Value::Null };
-        }
-        for at in frame.rows.end..wanted.end {
-            self.budget.admit(0)?;
-            aggregator.add(site, &mut frame.state, (aggregator.of_row)(site, partition.arguments(at), &Value::Null));
-        }
-        frame.rows = wanted;
-        self.budget.admit(frame.state.size())?;
-        self.tolerated(site.function.name, (aggregator.result)(site, &frame.state))
-            .map_err(|why| crate::error::SqlError::new(why).into())
     }
 }
 

@@ -7,7 +7,7 @@ use crate::error::SqlError;
 use crate::finite::operators::{RecordBounds, TopicScan};
 use crate::formats::{CodecError, widened_columns};
 use crate::plan::QueryPlan;
-use crate::syntax::tree::{RelationKind, Select};
+use crate::syntax::tree::Select;
 use crate::topology::{SourceRow, SqlRow};
 use crate::types::{RowKey, bad, row_bytes};
 use ottla_connector::Value;
@@ -23,7 +23,7 @@ struct TopologyResults<'a, 'e> {
 
 impl RowExecutor<'_> {
     pub(super) fn scan(&self, scan: &TopicScan, take: RowTaker<'_>) -> Flow {
-        if scan.source.is_present || scan.source.relation.kind == RelationKind::Table {
+        if scan.is_of_table() {
             return self.scan_table(scan, take);
         }
         self.each_record(scan, &mut |SourceRow { row, .. }| match row {
@@ -47,10 +47,10 @@ impl RowExecutor<'_> {
             };
             let key_bytes = row_bytes(&key);
             let old = match row {
-                SqlRow::Values(row) => {
+                SqlRow::Values(row) if self.may_meet(&scan.prefilter, &row) => {
                     held.add(key_bytes + row_bytes(&row)).map(|()| table.insert(RowKey(key), row))?
                 }
-                SqlRow::Null | SqlRow::Failed(_) => table.remove(&RowKey(key)),
+                SqlRow::Values(_) | SqlRow::Null | SqlRow::Failed(_) => table.remove(&RowKey(key)),
             };
             held.remove(old.map_or(0, |old| key_bytes + row_bytes(&old)));
             Ok(())

@@ -5,7 +5,8 @@ use crate::finite::operators::RowOperator;
 use crate::syntax::tree::SortOrder;
 use crate::types::{GroupKey, SqlType, compare_sorted, row_bytes};
 use ottla_connector::Value;
-use std::collections::HashSet;
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -40,19 +41,19 @@ impl RowExecutor<'_> {
     pub(super) fn distinct(
         &self,
         input: &RowOperator,
-        positions: &Range<usize>,
-        types: &Arc<[SqlType]>,
+        (positions, types): (&Range<usize>, &Arc<[SqlType]>),
+        wanted: &Range<u64>,
         take: RowTaker<'_>,
     ) -> Flow {
         let mut held = self.memory();
-        let mut seen = HashSet::new();
+        let mut counts = HashMap::<GroupKey, u64>::new();
         self.run(input, &mut |row| {
             let key = &row[positions.clone()];
-            if !seen.insert(GroupKey { values: key.to_vec(), types: types.clone() }) {
-                return Ok(());
-            }
-            held.add(row_bytes(key))?;
-            take(row)
+            let earlier = match counts.entry(GroupKey { values: key.to_vec(), types: types.clone() }) {
+                Entry::Occupied(mut count) => count.insert(count.get() + 1),
+                Entry::Vacant(count) => held.add(row_bytes(key)).map(|()| *count.insert(1) - 1)?,
+            };
+            if wanted.contains(&earlier) { take(row) } else { Ok(()) }
         })
     }
 }

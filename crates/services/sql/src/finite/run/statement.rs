@@ -5,7 +5,7 @@ use crate::bare::ResultSink;
 use crate::budget::QueryBudget;
 use crate::error::Checked;
 use crate::expression::{SubqueryResult, SubqueryRows, SubqueryUse};
-use crate::finite::operators::{FiniteQuery, FiniteStatement};
+use crate::finite::operators::{FiniteQuery, FiniteStatement, RowOperator};
 use crate::finite::plan::FinitePlanner;
 use crate::syntax::tree::Select;
 use crate::topology::Surroundings;
@@ -67,24 +67,15 @@ impl RowExecutor<'_> {
 
     fn subquery(
         &self,
-        query: &FiniteQuery,
+        query: &RowOperator,
         result: &SubqueryResult,
         held: &mut HeldMemory<'_>,
     ) -> Result<SubqueryRows, EarlyEnd> {
-        let members = result.members.get().map_or(&[][..], Vec::as_slice);
         let mut rows = SubqueryRows::default();
-        let flow = self.run(&query.rows, &mut |mut row| {
+        let flow = self.run(query, &mut |row| {
             let bytes = row_bytes(&row);
-            let is_new = match result.usage {
-                SubqueryUse::Scalar if rows.first().is_some() => {
-                    return Err(result.span.error("this subquery has more than one row").into());
-                }
-                SubqueryUse::Scalar | SubqueryUse::Exists => rows.insert(row),
-                SubqueryUse::In => rows.insert(self.values(members, &row)?),
-                SubqueryUse::ByKey => rows.insert_by_key(self.values(members, &row)?, row.pop().unwrap_or_default()),
-            };
-            held.add(bytes * usize::from(is_new))?;
-            if result.usage == SubqueryUse::Exists { Err(EarlyEnd::Enough) } else { Ok(()) }
+            held.add(bytes * result.insert(&mut rows, row)?)?;
+            if result.usage == SubqueryUse::Exists && result.keys == 0 { Err(EarlyEnd::Enough) } else { Ok(()) }
         });
         if matches!(flow, Err(EarlyEnd::Enough)) { Ok(rows) } else { flow.map(|()| rows) }
     }

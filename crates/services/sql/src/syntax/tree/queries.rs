@@ -77,7 +77,7 @@ impl Select {
             SourceRows::Combined(..) => {
                 Some(("UNION, INTERSECT or EXCEPT", "let several queries INSERT INTO one stream"))
             }
-            SourceRows::Unnest(_) => Some(("UNNEST in FROM", "use EXPLODE in the list of SELECT")),
+            SourceRows::Unnest(..) => Some(("UNNEST in FROM", "use EXPLODE in the list of SELECT")),
         };
         let clauses = [
             (!self.with.is_empty(), ("WITH", STORE_INNER)),
@@ -106,7 +106,7 @@ pub(crate) enum SelectItem {
 
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct SourceName {
-    /// Empty unless the rows are those of a name.
+    /// Empty for a query. For a function, it is the name of its column unless there is an alias.
     pub(crate) name: Identifier,
     pub(crate) alias: Option<Identifier>,
     pub(crate) rows: SourceRows,
@@ -123,8 +123,8 @@ pub(crate) enum SourceRows {
     Query(Box<Select>),
     /// A query, and those that are combined with it from left to right.
     Combined(Box<Select>, Vec<(SetOperator, Select)>),
-    /// The items of an array, which is computed from the sources before it.
-    Unnest(Term),
+    /// The items of an array, which is computed from the sources before it, or the rows of a function. With the names of its columns.
+    Unnest(Term, Vec<Identifier>),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

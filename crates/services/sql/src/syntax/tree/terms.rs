@@ -67,11 +67,6 @@ impl Term {
     pub(crate) fn literal(value: Value, span: Span) -> Term {
         Term { form: TermForm::Literal(value), operands: Vec::new(), span, height: 1 }
     }
-
-    /// Counts its parts with some forms, outside of its subqueries.
-    pub(crate) fn count(&self, is_wanted: fn(&TermForm) -> bool) -> usize {
-        usize::from(is_wanted(&self.form)) + self.operands.iter().map(|operand| operand.count(is_wanted)).sum::<usize>()
-    }
 }
 
 #[derive(Clone, PartialEq, Debug)]

@@ -1,23 +1,19 @@
 //! Finds the times, partitions and offsets, or the key of a table, to which `WHERE` confines a scan.
 
-use crate::budget::QueryBudget;
-use crate::expression::{EvaluationRules, Expression, Operator};
-use crate::finite::operators::{RecordBounds, SelectedKey};
+use crate::expression::{Expression, Operator};
+use crate::finite::operators::{RecordBounds, SelectedKey, TopicScan};
 use crate::plan::{PlannedSource, SourceField};
-use crate::syntax::tree::{Comparison, RelationKind};
+use crate::syntax::tree::Comparison;
 use crate::types::SqlType;
 use ottla_connector::Value;
 use ottla_connector::data::date::instant;
 use std::ops::RangeInclusive;
 
-/// The memory for computing a bound. A condition that needs more is only checked for each row.
-const BOUND_BYTES_MAX: usize = 4 << 10;
-
-/// `source` has the first fields of the rows for which the conditions must hold.
-pub(super) fn record_bounds(source: &PlannedSource, conditions: &[&Expression]) -> RecordBounds {
+pub(super) fn record_bounds(scan: &TopicScan, conditions: &[&Expression]) -> RecordBounds {
+    let source = &scan.source;
     let mut bounds = RecordBounds::default();
     // The last record of a key can be anywhere, and replaces those before it.
-    if source.is_present || source.relation.kind == RelationKind::Table {
+    if scan.is_of_table() {
         return RecordBounds { key: selected_key(source, conditions), ..bounds };
     }
     for (column, allowed) in conditions.iter().filter_map(|condition| allowed_values(condition)) {
@@ -49,7 +45,7 @@ fn demanded(condition: &Expression, column: usize) -> Option<Value> {
     };
     [(left, right), (right, left)].into_iter().find_map(|(own, other)| {
         let fits = other.of == own.of || (&other.of, &own.of) == (&SqlType::Integer, &SqlType::BigInt);
-        (own.column() == Some(column) && fits).then(|| constant(&other.clone().cast_to(&own.of)))?
+        (own.column() == Some(column) && fits).then(|| other.clone().cast_to(&own.of).folded().constant().cloned())?
     })
 }
 
@@ -58,7 +54,7 @@ fn allowed_values(condition: &Expression) -> Option<(usize, RangeInclusive<i64>)
     use Comparison::{Equal, Greater, GreaterOrEqual, Less, LessOrEqual, NotEqual};
     match (&condition.operator, &condition.operands[..]) {
         (Operator::Between, [value, low, high]) => Some((column(value)?, number(low)?..=number(high)?)),
-        (Operator::In, [value, items @ ..]) => {
+        (Operator::In | Operator::InSorted, [value, items @ ..]) => {
             let numbers = items.iter().map(number).collect::<Option<Vec<i64>>>()?;
             Some((column(value)?, *numbers.iter().min()?..=*numbers.iter().max()?))
         }
@@ -85,16 +81,5 @@ fn column(value: &Expression) -> Option<usize> {
 
 /// Returns an integer or an instant that is the same for all rows.
 fn number(value: &Expression) -> Option<i64> {
-    constant(value).and_then(|value| instant(&value).or(value.as_i64()))
-}
-
-/// Returns a value that is the same for all rows. A call without arguments may read the clock or chance.
-fn constant(value: &Expression) -> Option<Value> {
-    let varies = |part: &Expression| {
-        part.operands.is_empty() && !matches!(part.operator, Operator::Constant(_))
-            || matches!(part.operator, Operator::Subquery(_))
-    };
-    let budget = QueryBudget::new(BOUND_BYTES_MAX, None);
-    let rules = EvaluationRules { is_lenient: false, budget: Some(&budget) };
-    value.find(&varies).is_none().then(|| value.evaluate(&[], rules))?.ok()
+    value.constant().and_then(|value| instant(value).or(value.as_i64()))
 }
