@@ -15,7 +15,8 @@ from .. import cache
 from ..databases.servers import Postgres
 from ..lake.readers import DUCKDB, duckdb_extension
 from ..servers import Node
-from .site import BROKER, SqlSite
+from ..site import Site
+from .site import BROKER
 
 Rows = list[tuple[Any, ...]]
 
@@ -40,7 +41,7 @@ SUITES = {
 class SuiteJudge:
     """The tables of a suite, as streams and in PostgreSQL."""
 
-    def __init__(self, suite: QuerySuite, site: SqlSite, database: Postgres) -> None:
+    def __init__(self, suite: QuerySuite, site: Site, database: Postgres) -> None:
         self.site = site
         self.database = database
         self.duckdb = cache.python_module("duckdb", f"duckdb=={DUCKDB}").connect(config={"autoinstall_known_extensions": False, "threads": 1})
@@ -51,7 +52,7 @@ class SuiteJudge:
         for (table,) in self.duckdb.execute("SHOW TABLES").fetchall():
             types = {name: of for name, of, *_ in self.duckdb.execute(f"DESCRIBE {table}").fetchall()}
             columns = ", ".join(f"{name} {of}" for name, of in types.items())
-            self.site.sql(f"CREATE STREAM {table} ({columns}) WITH (VALUE_FORMAT='JSON', PARTITIONS=1)")
+            self.site.tool("sql", f"CREATE STREAM {table} ({columns}) WITH (VALUE_FORMAT='JSON', PARTITIONS=1)")
             self.site.produce(table.upper(), ({"value": row} for (row,) in self.duckdb.execute(f"SELECT to_json(t) FROM {table} t").fetchall()))
             self.database.sql(f"CREATE TABLE {table} ({columns})".replace("VARCHAR", 'VARCHAR COLLATE "C"'))
             with self.database.connect() as connection, connection.cursor().copy(f"COPY {table} FROM STDIN") as copy:
@@ -66,8 +67,9 @@ class SuiteJudge:
         """Returns a text that begins with `equal`, `refused` or `differs`."""
         wanted = self.database.sql(query)
         done = self.site.attempt("sql", "--json", query)
-        if done.returncode != 0:
-            return f"refused: {done.returncode}: {(done.stderr or done.stdout).strip()[:300]}"
+        assert done.returncode in (0, 1), f"exit code {done.returncode}: {done.stderr}"
+        if done.returncode == 1:
+            return f"refused: {done.stderr.strip().splitlines()[0]}"
         found = _rows(done.stdout)
         if wanted and not _are_equal(found, wanted):
             query = _without_ties(query, len(wanted[0]))
@@ -107,7 +109,7 @@ def _judge(name: str, folder: pathlib.Path) -> None:
     chosen = os.environ.get("TPC_QUERIES")
     outcomes = {}
     with Postgres(folder) as database:
-        judge = SuiteJudge(SUITES[name], SqlSite(node.address, []), database)
+        judge = SuiteJudge(SUITES[name], Site(node.address), database)
         judge.fill()
         for number in map(int, chosen.split(",")) if chosen else judge.queries:
             start = time.monotonic()

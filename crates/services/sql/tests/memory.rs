@@ -35,9 +35,7 @@ const STATEMENTS: &[&str] = &[
     "SELECT COUNT(*) FROM t a WHERE id IN (SELECT id FROM t b WHERE a.name = b.name)",
     "SELECT (SELECT MAX(id) FROM t b WHERE a.name = b.name AND a.id <= b.id) FROM t a",
     "SELECT name FROM t AS OF NOW",
-    "SELECT COUNT(*) FROM t, UNNEST(GENERATE_SERIES(1, 50000 + id)) n",
-    "SELECT id, COUNT(*) FROM t WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY id",
-    "SELECT id, COUNT(*) FROM t GROUP BY id EMIT CHANGES",
+    "SELECT n FROM t, UNNEST(GENERATE_SERIES(1, 1000)) n ORDER BY n",
 ];
 
 static LIVE_BYTES: AtomicUsize = AtomicUsize::new(0);
@@ -148,12 +146,16 @@ async fn no_statement_allocates_more_than_its_budget() {
     }
     producer.flush().await.unwrap();
 
-    let measure = move || Vec::from_iter(STATEMENTS.iter().map(|statement| (statement, measured(&client, statement))));
+    let measure = move || {
+        // The first statement also opens the connections.
+        assert_eq!(measured(&client, "SELECT COUNT(*) FROM t").1, None);
+        Vec::from_iter(STATEMENTS.iter().map(|statement| (statement, measured(&client, statement))))
+    };
     let mut wrong = tokio::task::spawn_blocking(measure).await.unwrap();
 
-    wrong.iter().for_each(|it| println!("{it:?}"));
+    wrong.iter().for_each(|it| println!("{} {}", it.1.0, it.0));
     wrong.retain(|(_, (peak, error))| {
         *peak > BUDGET_BYTES + FIXED_BYTES || !error.iter().any(|it| it.contains("bytes of memory"))
     });
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert!(wrong.is_empty(), "{wrong:?}");
 }

@@ -64,14 +64,6 @@ impl<'a> Binder<'a> {
                 self.subquery(select, term)?
             }
             TermForm::Interval { months, ms } => super::spellings::interval(*months, *ms, term.span)?,
-            // In `SELECT ALL -x`, the parser cannot know whether a source has a column `ALL`.
-            TermForm::Arithmetic(sign @ (Arithmetic::Add | Arithmetic::Subtract))
-                if self.scope.is_keyword_all(&term.operands[0]) =>
-            {
-                let value = self.bind(&term.operands[1])?;
-                let of = expect_number(&value)?;
-                if *sign == Arithmetic::Add { value } else { value.within(Operator::Negate, of) }
-            }
             TermForm::Arithmetic(operator) => self.arithmetic(*operator, term)?,
             TermForm::Concatenation => self.concatenation(term)?,
             TermForm::Member(is_text) => self.member(*is_text, term)?,
@@ -94,6 +86,13 @@ impl<'a> Binder<'a> {
             bound.cut_to_ms();
         }
         Ok(Expression { span: term.span, ..bound })
+    }
+
+    /// Binds the `-x` of `SELECT ALL -x`, where the parser cannot know whether a source has a column `ALL`.
+    pub(super) fn behind_all(&mut self, sign: Arithmetic, term: &Term) -> Checked<Expression> {
+        let value = self.bind(term)?;
+        let of = expect_number(&value)?;
+        Ok(if sign == Arithmetic::Add { value } else { value.within(Operator::Negate, of) })
     }
 
     /// Applies the rules for nulls and for times in texts to a comparison.

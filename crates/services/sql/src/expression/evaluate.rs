@@ -139,8 +139,7 @@ impl Expression {
                     if is_above == Some(false) { is_above } else { order(&value, &*operand(2)?).map(Ordering::is_le) };
                 truth(if is_below == Some(true) { is_above } else { is_below })
             }
-            Operator::In => truth(self.is_listed(bindings)?),
-            Operator::InSorted => truth(self.is_in_sorted(&*operand(0)?)),
+            Operator::In | Operator::InSorted => truth(self.is_listed(bindings)?),
             Operator::NullAsFalse => Value::Boolean(*operand(0)? == Value::Boolean(true)),
             Operator::Subquery(result) => result.value(all()?)?,
             Operator::Like(escape) => {
@@ -196,6 +195,9 @@ impl Expression {
 
     fn is_listed(&self, bindings: Bindings<'_>) -> Computed<Option<bool>> {
         let value = self.operands[0].value(bindings)?;
+        if self.operator == Operator::InSorted {
+            return Ok(self.is_in_sorted(&value));
+        }
         let mut is_listed = Some(false);
         for item in &self.operands[1..] {
             match order(&value, &*item.value(bindings)?) {

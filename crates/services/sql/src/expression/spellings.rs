@@ -32,6 +32,9 @@ impl Binder<'_> {
     }
 
     pub(super) fn arithmetic(&mut self, operator: Arithmetic, term: &Term) -> Checked<Expression> {
+        if matches!(operator, Arithmetic::Add | Arithmetic::Subtract) && self.scope.is_keyword_all(&term.operands[0]) {
+            return self.behind_all(operator, &term.operands[1]);
+        }
         let mut operands = vec![self.bind(&term.operands[0])?];
         if operands[0].of == SqlType::Date && matches!(term.operands[1].form, TermForm::Interval { .. }) {
             operands[0] = operands[0].clone().cast_to(&SqlType::LocalTimestamp);

@@ -73,13 +73,18 @@ impl Expression {
 
     /// Computes its constant parts, except those that fail, and sorts constant lists.
     pub(super) fn folded(mut self) -> Expression {
-        self.operands = self.operands.into_iter().map(Expression::folded).collect();
+        self.fold();
+        self
+    }
+
+    fn fold(&mut self) {
+        self.operands.iter_mut().for_each(Expression::fold);
         let are_constant = |all: &[Expression]| !all.is_empty() && all.iter().all(|it| it.constant().is_some());
         let is_scalar = !self.is_aggregate() && !self.makes_rows() && !self.is_over();
         if are_constant(&self.operands) && is_scalar && !matches!(self.operator, Operator::Subquery(_)) {
             let budget = QueryBudget::new(CONSTANT_BYTES_MAX, None);
             if let Ok(value) = self.evaluate(&[], EvaluationRules { is_lenient: false, budget: Some(&budget) }) {
-                return Expression::leaf(Operator::Constant(value), self.of, self.span);
+                *self = Expression::leaf(Operator::Constant(value), self.of.clone(), self.span);
             }
         }
         // Beside doubles, two large integers may both equal a third value, so such a list has no order.
@@ -91,7 +96,6 @@ impl Expression {
             items.sort_by(|left, right| compare(&value(left), &value(right)));
             self.operator = Operator::InSorted;
         }
-        self
     }
 
     /// Returns the sides of an equality with one type, if each has columns and only those of its own side of a join.

@@ -68,11 +68,8 @@ impl SqlParser<'_> {
         let mut clauses = CallClauses { is_distinct: self.takes("DISTINCT"), ..CallClauses::default() };
         self.skip_all();
         let mut operands = if self.takes("*") || self.sees(")") { Vec::new() } else { self.list(Self::argument)? };
-        if name.name() == "SUBSTRING" && (self.sees("FROM") || self.sees("FOR")) {
-            let first = Term::literal(Value::Int32(1), self.span());
-            let start = self.takes("FROM").then(|| self.term()).transpose()?;
-            operands.extend(start.or((operands.len() == 1).then_some(first)));
-            operands.extend(self.takes("FOR").then(|| self.term()).transpose()?);
+        if name.name() == "SUBSTRING" {
+            self.substring_bounds(&mut operands)?;
         }
         clauses.order = self.sort_keys(&mut operands)?;
         self.require(")").map_err(|_| self.expected("a comma or )"))?;
@@ -91,6 +88,17 @@ impl SqlParser<'_> {
         }
         let is_plain = clauses == CallClauses::default();
         Ok((if is_plain { TermForm::Call(name) } else { TermForm::Aggregate(name, clauses) }, operands))
+    }
+
+    /// Parses `FROM start` and `FOR length`, as far as they come next.
+    fn substring_bounds(&mut self, operands: &mut Vec<Term>) -> Checked<()> {
+        if self.takes("FROM") {
+            operands.push(self.term()?);
+        } else if self.sees("FOR") && operands.len() == 1 {
+            operands.push(Term::literal(Value::Int32(1), self.span()));
+        }
+        operands.extend(self.takes("FOR").then(|| self.term()).transpose()?);
+        Ok(())
     }
 
     /// Parses `ORDER BY` if it comes next, and appends its keys.

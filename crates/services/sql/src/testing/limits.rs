@@ -129,6 +129,24 @@ fn table_keeps_only_the_rows_that_meet_its_conditions() {
 }
 
 #[test]
+fn deepest_plan_fits_the_stack_of_a_thread() {
+    let level = |at: usize| {
+        let joins = String::from_iter((0..10).map(|at| format!(" LEFT JOIN (SELECT 1 AS y) j{at} ON x = j{at}.y")));
+        let tests = String::from_iter((0..10).map(|at| format!(" AND ABS(x) > COALESCE(j{at}.y, 0) - 9")));
+        format!(
+            ", q{at} AS (SELECT x FROM q{}{joins} WHERE x{} > 0{tests})",
+            at - 1,
+            " + 1".repeat(if at == 1 { 140 } else { 0 })
+        )
+    };
+    let select =
+        |last| format!("WITH q0 AS (SELECT 1 AS x){} SELECT * FROM q{last}", String::from_iter((1..=last).map(level)));
+
+    assert_eq!(TestBench::default().select(&select(8)).unwrap().rows.len(), 1);
+    assert!(TestBench::default().select(&select(9)).is_err());
+}
+
+#[test]
 fn queries_that_double_with_each_level_are_refused() {
     let levels =
         (1..40).map(|level| format!(", q{level} AS (SELECT * FROM q{0} UNION ALL SELECT * FROM q{0})", level - 1));

@@ -14,12 +14,15 @@ use crate::types::{Computed, bad, row_bytes};
 use ottla_connector::Value;
 use ottla_connector::data::BadRecord;
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
 
 /// The rows between two calls of [`ResultSink::pause`] while nothing is fetched.
 const ROWS_PER_PAUSE: u64 = 1 << 18;
+
+/// What a hash table needs for each entry while it grows, beyond the estimate for a row.
+const GROWTH_BYTES_PER_ENTRY: usize = 80;
 
 /// Why an operator wants no further row.
 pub(crate) enum EarlyEnd {
@@ -116,6 +119,12 @@ impl HeldMemory<'_> {
     pub(super) fn add(&mut self, bytes: usize) -> Flow {
         self.bytes += bytes;
         Ok(self.budget.hold(bytes)?)
+    }
+
+    /// Charges a further entry of a hash table. A full table is copied into one of twice the size, for which there must be room.
+    pub(super) fn add_entry<K, V, S>(&mut self, bytes: usize, table: &HashMap<K, V, S>) -> Flow {
+        self.budget.admit(if table.len() == table.capacity() { table.len() * GROWTH_BYTES_PER_ENTRY } else { 0 })?;
+        self.add(bytes)
     }
 
     pub(super) fn remove(&mut self, bytes: usize) {
@@ -237,7 +246,11 @@ impl RowExecutor<'_> {
     }
 
     pub(super) fn values(&self, all: &[Expression], row: &[Value]) -> Computed<Vec<Value>> {
-        all.iter().map(|expression| self.value(expression, row)).collect()
+        let mut values = Vec::with_capacity(all.len());
+        for expression in all {
+            values.push(self.value(expression, row)?);
+        }
+        Ok(values)
     }
 
     pub(super) fn meets(&self, tests: &[Expression], row: &[Value]) -> Computed<bool> {

@@ -5,7 +5,7 @@ use crate::finite::operators::RowOperator;
 use crate::functions::{Aggregator, COUNT, CallSite};
 use crate::plan::Grouping;
 use crate::types::{Computed, GroupKey, compare_rows, compare_sorted, row_bytes};
-use foldhash::{HashMap, HashSet};
+use foldhash::HashMap;
 use ottla_connector::Value;
 use std::ops::Range;
 
@@ -19,7 +19,7 @@ struct AggregateColumn<'a> {
     /// With `ORDER BY`, a state is an array of the rows so far, each with its keys before its arguments.
     states: Vec<Value>,
     /// With `DISTINCT`, the arguments so far, each with the number of its group behind them.
-    seen: Option<HashSet<GroupKey>>,
+    seen: Option<HashMap<GroupKey, ()>>,
 }
 
 impl RowExecutor<'_> {
@@ -43,7 +43,7 @@ impl RowExecutor<'_> {
         let mut add = |key: &GroupKey, mut arguments: &[Value]| -> Flow {
             let number = numbers.get(key).copied().unwrap_or(numbers.len());
             if number == numbers.len() {
-                held.add(row_bytes(&key.values) + columns.len() * size_of::<Value>())?;
+                held.add_entry(row_bytes(&key.values) + columns.len() * size_of::<Value>(), &numbers)?;
                 numbers.insert(key.with_values(key.values.clone()), number);
             }
             for (column, call) in columns.iter_mut().zip(&grouping.aggregates) {
@@ -103,7 +103,7 @@ fn subtotal_keys(key: &[Value], levels: &[Vec<bool>]) -> impl Iterator<Item = Ve
 
 impl<'a> AggregateColumn<'a> {
     fn new((site, aggregator): (&'a CallSite, &'static Aggregator)) -> AggregateColumn<'a> {
-        let seen = (site.counts_members() || site.modifiers.is_distinct).then(HashSet::default);
+        let seen = (site.counts_members() || site.modifiers.is_distinct).then(HashMap::default);
         AggregateColumn {
             site,
             aggregator: if site.counts_members() { &COUNT } else { aggregator },
@@ -115,10 +115,12 @@ impl<'a> AggregateColumn<'a> {
     fn add(&mut self, group: usize, operands: &[Value], held: &mut HeldMemory<'_>) -> Flow {
         let (arguments, keys) = operands.split_at(operands.len() - self.site.modifiers.order.len());
         if let Some(seen) = &mut self.seen {
-            if !seen.insert(self.site.group_key([arguments, &[Value::Int64(group as i64)]].concat())) {
+            let member = self.site.group_key([arguments, &[Value::Int64(group as i64)]].concat());
+            if seen.contains_key(&member) {
                 return Ok(());
             }
-            held.add(row_bytes(arguments))?;
+            held.add_entry(row_bytes(&member.values), seen)?;
+            seen.insert(member, ());
         }
         if self.states.len() <= group {
             self.states.resize(group + 1, Value::Null);

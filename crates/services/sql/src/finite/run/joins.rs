@@ -24,9 +24,9 @@ impl RowExecutor<'_> {
         let mut index = JoinIndex::default();
         self.run(right, &mut |row| {
             let key = self.values(&join.keys[1], &row)?;
-            held.add(row_bytes(&key) + row_bytes(&row))?;
+            held.add_entry(row_bytes(&key) + row_bytes(&row), &index.by_key)?;
             if !key.contains(&Value::Null) {
-                index.by_key.entry(RowKey(key)).or_default().push(index.rows.len());
+                index.by_key.entry(RowKey(key)).or_insert_with(|| Vec::with_capacity(1)).push(index.rows.len());
             }
             index.rows.push((row, false));
             Ok(())
@@ -75,7 +75,7 @@ impl RowExecutor<'_> {
                 let row = GroupKey { values: row, types: types.clone() };
                 match operator {
                     SetOperator::UnionAll | SetOperator::Union => {
-                        add_member(&mut set, row, arrivals.next(), &mut held)?
+                        add_member(&mut set, row, arrivals.next().unwrap_or_default(), &mut held)?
                     }
                     SetOperator::Intersect => shared.extend(set.remove_entry(&row)),
                     SetOperator::Except => _ = set.remove(&row),
@@ -94,15 +94,10 @@ impl RowExecutor<'_> {
     }
 }
 
-fn add_member(
-    set: &mut HashMap<GroupKey, Option<u64>>,
-    row: GroupKey,
-    arrival: Option<u64>,
-    held: &mut HeldMemory<'_>,
-) -> Flow {
-    if let std::collections::hash_map::Entry::Vacant(new) = set.entry(row) {
-        held.add(row_bytes(&new.key().values))?;
-        new.insert(arrival);
+fn add_member(set: &mut HashMap<GroupKey, u64>, row: GroupKey, arrival: u64, held: &mut HeldMemory<'_>) -> Flow {
+    if !set.contains_key(&row) {
+        held.add_entry(row_bytes(&row.values), set)?;
+        set.insert(row, arrival);
     }
     Ok(())
 }

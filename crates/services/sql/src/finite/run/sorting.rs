@@ -6,7 +6,6 @@ use crate::syntax::tree::SortOrder;
 use crate::types::{GroupKey, SqlType, compare_sorted, row_bytes};
 use ottla_connector::Value;
 use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -48,10 +47,10 @@ impl RowExecutor<'_> {
         let mut held = self.memory();
         let mut counts = HashMap::<GroupKey, u64>::new();
         self.run(input, &mut |row| {
-            let key = &row[positions.clone()];
-            let earlier = match counts.entry(GroupKey { values: key.to_vec(), types: types.clone() }) {
-                Entry::Occupied(mut count) => count.insert(count.get() + 1),
-                Entry::Vacant(count) => held.add(row_bytes(key)).map(|()| *count.insert(1) - 1)?,
+            let key = GroupKey { values: row[positions.clone()].to_vec(), types: types.clone() };
+            let earlier = match counts.get_mut(&key) {
+                Some(count) => std::mem::replace(count, *count + 1),
+                None => held.add_entry(row_bytes(&key.values), &counts).map(|()| counts.insert(key, 1).unwrap_or(0))?,
             };
             if wanted.contains(&earlier) { take(row) } else { Ok(()) }
         })
