@@ -76,10 +76,10 @@ def follower_reads_a_new_partition(user: User) -> None:
 
 def records_that_vanish_meanwhile_fail_the_export(user: User) -> None:
     user.create("cut")
-    user.run("ottla produce cut", (b"x" * 100_000 + b"\n") * 60)
-    user.run("cat >cut.json", json_lines([{"version": 1, "partitions": [{"topic": "cut", "partition": 0, "offset": 59}]}]))
+    user.run("ottla produce cut", (b"x" * 100_000 + b"\n") * 160)
+    user.run("cat >cut.json", json_lines([{"version": 1, "partitions": [{"topic": "cut", "partition": 0, "offset": 159}]}]))
     errors = user.refused("ottla consume cut --format raw | { head -c 1; ottla delete-records --offset-json-file cut.json; cat; }")
-    contains(errors, "to 58 of cut-0 were deleted before they were read")
+    contains(errors, "to 158 of cut-0 were deleted before they were read")
 
 
 CHECKS = [options_select_records_in_the_order_of_time, copy_has_the_same_bytes, csv_has_every_field_and_no_formula,
