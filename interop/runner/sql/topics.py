@@ -6,6 +6,7 @@ import pathlib
 import pty
 import re
 import select
+import subprocess
 import time
 from collections.abc import Callable
 
@@ -48,7 +49,23 @@ class TopicStory:
         self.site.create_topic("rare")
         self.site.produce("rare", [{"value": json.dumps({"zip": 5 if n == 2500 else "x", "code": "7"})} for n in range(5000)])
         warnings = self.site.try_sql("SELECT DISTINCT zip, code FROM rare").stderr
-        equal(re.findall(r"other JSON than a string in the column (\w+)", warnings), ["zip"])
+        equal(re.findall(r"another kind of JSON than the samples in the column (\w+)", warnings), ["zip"])
+
+    def rare(self) -> None:
+        site = self.site
+        site.create_topic("sales")
+        unusual = {"n": 1600, "price": 10.5, "error": {"code": 7}}
+        site.produce("sales", [{"value": json.dumps(unusual if n == 1600 else {"n": n, "price": 11})} for n in range(3000)])
+        equal(site.rows("SELECT n FROM sales WHERE error->code = 7"), [(1600,)])
+        equal(site.rows("SELECT SUM(price / 2) FROM sales WHERE ROWOFFSET < 10"), [(55,)])
+        equal(sum(row["price"] for row in site.sql("SELECT n, price FROM sales")), 32999.5)
+        contains(site.try_sql("SELECT * FROM sales WHERE n = 1600").stderr, 'the field "error"')
+
+    def csv(self) -> None:
+        select_all = "SELECT DATE '2026-03-01' AS day, 1234567890123456789 AS n, '+49 30' AS phone"
+        for options, mark in ((), "'"), (("--no-marks",), ""):
+            shown = subprocess.check_output(self.site.command("sql", "--format", "csv", *options, select_all), text=True)
+            equal(shown.splitlines()[-1], f'"2026-03-01",1234567890123456789,"{mark}+49 30"')
 
     def dates(self) -> None:
         self.site.create_topic("stays")
@@ -84,5 +101,7 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
     return {"an empty topic has no rows, and says why it lacks a column": story.empty,
             "a column of mixed JSON enters an object only as the JSON of its record": story.mixed,
             "a number among texts is reported, although no sample has it": story.mixed_between_samples,
+            "a field or a fraction between the samples is found": story.rare,
+            "CSV marks only texts, and those not with --no-marks": story.csv,
             "the difference of two dates needs a cast that says its type": story.dates,
             "a terminal shows the progress of a scan, and keeps only the rows": story.progress}

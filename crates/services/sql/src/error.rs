@@ -75,14 +75,13 @@ impl SqlError {
         SqlError { message, is_unknown_name: false, ..self }
     }
 
-    /// Adds to an error about a name that the columns of some topics are unknown.
-    pub(crate) fn with_unsampled(self, topics: &[String]) -> SqlError {
-        let Some(topic) = topics.first().filter(|_| self.is_unknown_name) else { return self };
-        let message = format!(
-            "{} (the topic {topic} has no schema and no value to show its columns; declare them with CREATE STREAM)",
-            self.message
-        );
-        SqlError { message, ..self }
+    /// Adds to an error about a name why that name may be unknown.
+    pub(crate) fn with_remark_on_name(self, remark: &str) -> SqlError {
+        if self.is_unknown_name { SqlError { message: format!("{} ({remark})", self.message), ..self } } else { self }
+    }
+
+    pub(crate) fn is_unknown_name(&self) -> bool {
+        self.is_unknown_name
     }
 
     pub(crate) fn is_unknown_name(&self) -> bool {

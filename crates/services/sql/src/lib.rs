@@ -27,7 +27,7 @@ mod testing;
 mod topology;
 mod types;
 
-pub use bare::{ResultColumn, ResultSink};
+pub use bare::{CsvMarks, ResultColumn, ResultSink};
 pub use error::SqlError;
 pub use functions::{SUBJECTS, SqlFunction};
 pub use ottla_connector::Value;

@@ -47,7 +47,10 @@ pub static WITH_REGISTRY: &[ConverterClass] = &[registry::AVRO, registry::JSON_S
 #[doc(hidden)]
 pub use header::SIMPLE_HEADER;
 #[doc(hidden)]
-pub use registry::{ANY_JSON, AvroEncoder, EXACT_TYPES, FIELD_ALIASES, MICRO_INSTANT, NANO_INSTANT, ONE_OF};
+pub use registry::{
+    ANY_JSON, AvroEncoder, EXACT_TYPES, FIELD_ALIASES, MICRO_INSTANT, NANO_INSTANT, ONE_OF, PROTOBUF_TAG,
+    RECURSIVE_RECORD, STRING_FORMAT,
+};
 #[doc(hidden)]
 pub use registry::{PRECISION, payload};
 

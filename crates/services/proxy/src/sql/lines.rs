@@ -4,7 +4,7 @@ use crate::error::RestError;
 use ottla_client::Wait;
 use ottla_host::{Host, Monotonic};
 use ottla_search::sheet::csv;
-use ottla_sql::{QueryDeadline, ResultColumn, ResultSink, SqlType, Value};
+use ottla_sql::{CsvMarks, QueryDeadline, ResultColumn, ResultSink, SqlType, Value};
 use serde_json::json;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -109,7 +109,7 @@ impl ResultLines {
             LineFormat::Csv => {
                 let flag = Value::Boolean(event == "deleted");
                 let cells = self.columns.iter().zip(row.iter().chain([&flag]));
-                Vec::from_iter(cells.map(|(column, value)| column.of.csv(value))).join(",") + "\r\n"
+                Vec::from_iter(cells.map(|(column, value)| column.of.csv(value, CsvMarks::Texts))).join(",") + "\r\n"
             }
         };
         self.rows += 1;

@@ -1,11 +1,21 @@
 //! Notices the records of an undeclared topic that its inferred columns show incompletely or ambiguously.
 
 use super::output::ResultSink;
-use crate::formats::{RecordFormat, has_unknown_field, is_read_as_text};
+use super::query::FetchedRecord;
+use crate::catalog::Relation;
+use crate::error::Checked;
+use crate::formats::{
+    EnvelopeTypes, JsonSurprises, RecordFormat, RecordFrame, SchemaHeaders, SchemaStore, text, with_fields_of,
+};
 use crate::plan::{PlannedSource, SourceField};
 use crate::types::SqlType;
-use ottla_connector::Value;
+use ottla_client::data::Part;
 use ottla_connector::data::json::split::members;
+use std::collections::BTreeSet;
+
+/// The most warnings of a statement about records, and the most schemas of a topic that it remembers.
+const WARNINGS_MAX: usize = 20;
+const FRAMES_MAX: usize = 1000;
 
 #[derive(Default)]
 pub(crate) struct RecordDoubts {
@@ -18,32 +28,103 @@ pub(crate) struct RecordDoubts {
     has_lookalike_key: bool,
 }
 
+/// The schemas of one source's records that were checked.
+#[derive(Default)]
+pub(crate) struct CheckedSchemas {
+    frames: BTreeSet<RecordFrame>,
+    /// The first bytes of the last value, which name its schema.
+    last_start: Vec<u8>,
+    envelopes: EnvelopeTypes,
+}
+
+impl CheckedSchemas {
+    /// Returns the type of a record, unless an earlier record had its schema.
+    fn new_type(
+        &mut self,
+        relation: &Relation,
+        record: FetchedRecord<'_>,
+        schemas: &dyn SchemaStore,
+    ) -> Checked<Option<SqlType>> {
+        let encoding = &relation.value.encoding;
+        let Some(value) = record.value.filter(|_| encoding.is_wrapped) else { return Ok(None) };
+        if encoding.format == RecordFormat::ConnectJson {
+            return Ok(self.envelopes.next(value).flatten());
+        }
+        if !encoding.format.has_registry() || !self.last_start.is_empty() && value.starts_with(&self.last_start) {
+            return Ok(None);
+        }
+        let headers =
+            SchemaHeaders::of(record.headers.iter().map(|it| (it.name.as_bytes(), it.value.as_deref())), Part::Value);
+        let Some(mut frame) = RecordFrame::of(value, headers) else { return Ok(None) };
+        frame.path.retain(|_| encoding.format == RecordFormat::Protobuf);
+        let start = value.get(..5 + frame.path.len()).filter(|start| headers.prefix.is_none() && start[0] == 0);
+        start.unwrap_or_default().clone_into(&mut self.last_start);
+        if self.frames.len() >= FRAMES_MAX || !self.frames.insert(frame.clone()) {
+            return Ok(None);
+        }
+        let latest = schemas.latest(&relation.topic, Part::Value)?;
+        Ok(frame.record_type(&relation.topic, encoding, latest, schemas)?.map(|own| own.of))
+    }
+}
+
+/// Returns the value columns that a source reads.
+fn used_columns(source: &PlannedSource) -> impl Iterator<Item = &(String, SqlType)> {
+    source.fields.iter().filter_map(|field| match field {
+        SourceField::Value(at) => source.relation.value.columns.get(*at),
+        _ => None,
+    })
+}
+
 impl RecordDoubts {
-    /// Returns false if [`RecordDoubts::check`] finds nothing in the records of a source, apart from those with a text that
-    /// [`RecordDoubts::may_be_json`].
-    pub(crate) fn can_arise(source: &PlannedSource) -> bool {
-        source.fields.iter().any(|field| match field {
-            SourceField::Value(at) => source.relation.value.columns[*at].1.is_nested(),
-            other => matches!(other, SourceField::Key(_) | SourceField::KeyText),
-        })
+    /// Checks the key of a record, and the schema of its value.
+    pub(crate) fn check(
+        &mut self,
+        source: &PlannedSource,
+        record: FetchedRecord<'_>,
+        checked: &mut CheckedSchemas,
+        schemas: &dyn SchemaStore,
+    ) -> Checked<()> {
+        record.key.iter().for_each(|key| self.check_key(source, key));
+        if source.relation.is_undeclared()
+            && let Some(SqlType::Struct(fields)) = checked.new_type(&source.relation, record, schemas)?
+        {
+            self.check_names(source, fields.iter().map(|(name, _)| name.as_str()));
+            for (name, of) in used_columns(source) {
+                if fields.iter().any(|field| field.0 == *name && with_fields_of(of, &field.1) != *of) {
+                    self.add(format!("Some records have a schema that no sample has, with more in {name} than the column shows. To see it, declare the column."));
+                }
+            }
+        }
+        Ok(())
     }
 
-    /// Returns whether a text may have been another JSON value than a string.
-    pub(crate) fn may_be_json(value: &Value) -> bool {
-        match value.as_str().map(str::as_bytes) {
-            Some([b'{' | b'[', ..] | b"true" | b"false") => true,
-            Some([b'-' | b'0'..=b'9', ..]) => value.as_str().is_some_and(|text| text.parse::<f64>().is_ok()),
-            Some(_) | None => false,
+    /// Checks a value of plain JSON, and returns whether a column needs a wider type of number for it.
+    pub(crate) fn check_json(&mut self, source: &PlannedSource, value: Option<&[u8]>) -> bool {
+        let value = value.filter(|_| source.relation.is_inferred() && used_columns(source).next().is_some());
+        let Some(present) = value.and_then(|value| members(text(value).ok()?.trim_ascii())) else { return false };
+        self.check_names(source, present.iter().map(|(name, _)| &**name));
+        let mut has_wider_number = false;
+        for (name, of) in used_columns(source) {
+            let mut surprises = JsonSurprises::default();
+            present.iter().rfind(|(own, _)| **own == **name).into_iter().for_each(|(_, json)| surprises.add(json, of));
+            if surprises.has_unknown_field {
+                self.add(format!(
+                    "The column {name} lacks fields that some records have, but no sample. ROWVAL->'{name}' has all of them."
+                ));
+            }
+            if surprises.has_other_kind {
+                self.add(format!(
+                    "Some records have another kind of JSON than the samples in the column {name}, which is read as {of}. ROWVAL->'{name}' keeps its type."
+                ));
+            }
+            has_wider_number |= surprises.has_wider_number;
         }
+        has_wider_number
     }
 
-    pub(crate) fn check(&mut self, source: &PlannedSource, key: Option<&[u8]>, value: Option<&[u8]>) {
-        if let Some(key) = key {
-            self.check_key(source, key);
-        }
-        if let Some(value) = value.filter(|_| source.relation.is_inferred()) {
-            self.check_fields(source, value);
-        }
+    /// Notes a number that is wider than its column, in a query that cannot begin anew.
+    pub(super) fn note_wider_number(&mut self, topic: &str) {
+        self.add(format!("Some records of {topic} have a wider number than the samples in a column of integers. To read it, declare the column as DOUBLE."));
     }
 
     /// Shows the warnings that are new.
@@ -74,28 +155,18 @@ impl RecordDoubts {
         }
     }
 
-    fn check_fields(&mut self, source: &PlannedSource, value: &[u8]) {
-        let column = |field: &SourceField| match field {
-            SourceField::Value(at) => source.relation.value.columns.get(*at),
-            _ => None,
+    /// A field that is no column matters to a query that reads all columns, or that may have meant it by a name in another case.
+    fn check_names<'a>(&mut self, source: &PlannedSource, names: impl Iterator<Item = &'a str>) {
+        let Relation { topic, value, .. } = &source.relation;
+        let reads_all = used_columns(source).count() == value.columns.len();
+        let is_column = |at: usize, name: &str| {
+            value.columns.iter().cycle().skip(at).take(value.columns.len()).any(|it| it.0 == name)
         };
-        let can_differ =
-            |(_, of): &&(String, SqlType)| of.contains(|part| matches!(part, SqlType::Struct(_)) || part.is_text());
-        let mut columns = source.fields.iter().filter_map(column).filter(can_differ).peekable();
-        let Some(present) = columns.peek().and_then(|_| members(str::from_utf8(value).ok()?.trim_ascii())) else {
-            return;
-        };
-        for (name, of) in columns {
-            let Some((_, json)) = present.iter().rfind(|(own, _)| **own == **name) else { continue };
-            if has_unknown_field(json, of) {
-                self.add(format!(
-                    "The column {name} lacks fields that some records have, but no sample. ROWVAL->'{name}' has all of them."
-                ));
-            }
-            if is_read_as_text(json, of) {
-                self.add(format!(
-                    "Unlike the samples, some records have other JSON than a string in the column {name}, which counts as a text. ROWVAL->'{name}' keeps its type."
-                ));
+        for (at, name) in names.enumerate() {
+            let matters = reads_all || used_columns(source).any(|(own, _)| own.eq_ignore_ascii_case(name));
+            if matters && !is_column(at, name) && self.warnings.len() < WARNINGS_MAX {
+                let name = name.chars().take(100).collect::<String>();
+                self.add(format!("Some records of {topic} have the field {name:?}, but no sample, so the result lacks it. To see it, select it by that name."));
             }
         }
     }

@@ -4,9 +4,13 @@ mod doubts;
 mod order;
 mod output;
 mod query;
+mod resumed;
+mod survey;
 
-pub(crate) use doubts::RecordDoubts;
+pub(crate) use doubts::{CheckedSchemas, RecordDoubts};
 pub(crate) use order::ColumnTimes;
-pub use output::{ResultColumn, ResultSink};
+pub use output::{CsvMarks, ResultColumn, ResultSink};
 pub(crate) use output::{list, text};
 pub(crate) use query::{BareQuery, FetchedRecord};
+pub(crate) use resumed::ResumedResult;
+pub(crate) use survey::TopicSurvey;

@@ -38,13 +38,28 @@ pub trait ResultSink {
     fn warn(&mut self, sentence: &str);
 }
 
+/// Which cells of CSV get an apostrophe if a spreadsheet would run or convert them.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CsvMarks {
+    /// Also dates and long numbers, as in `ottla consume`.
+    All,
+    /// Only texts and bytes, because a record chooses their characters.
+    Texts,
+    /// No cell.
+    None,
+}
+
 impl SqlType {
-    /// Returns the cell of CSV that `ottla consume` has for such a field.
-    pub fn csv(&self, value: &Value) -> String {
+    /// Returns the cell of CSV for a value of this type.
+    pub fn csv(&self, value: &Value, marks: CsvMarks) -> String {
+        let is_marked =
+            marks == CsvMarks::All || marks == CsvMarks::Texts && (self.is_text() || *self == SqlType::Bytes);
         match self.json(value) {
             _ if *value == Value::Null => String::new(),
-            json if json.starts_with('"') => csv::text_cell(&self.text(value)),
-            json => csv::json_cell(&json),
+            json if json.starts_with('"') && is_marked => csv::text_cell(&self.text(value)),
+            json if json.starts_with('"') => format!("\"{}\"", self.text(value).replace('"', "\"\"")),
+            json if is_marked || self.is_nested() => csv::json_cell(&json),
+            number => number,
         }
     }
 }

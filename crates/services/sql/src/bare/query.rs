@@ -1,10 +1,11 @@
 //! Runs the topology of a bare `SELECT`, and turns its changes into the rows that a person sees.
 
-use super::doubts::RecordDoubts;
+use super::doubts::{CheckedSchemas, RecordDoubts};
 use super::order::{ColumnTimes, DeferredDeletions};
 use super::output::{ResultColumn, ResultSink};
 use crate::budget::QueryBudget;
 use crate::error::{Checked, SqlError};
+use crate::formats::SchemaStore;
 use crate::plan::QueryPlan;
 use crate::settings::TOLERANCE;
 use crate::syntax::tree::{RelationKind, Select};
@@ -45,6 +46,9 @@ pub(crate) struct BareQuery {
     budget: Arc<QueryBudget>,
     early_rows: Arc<EarlyRows>,
     doubts: RecordDoubts,
+    /// One for each source.
+    checked: Vec<CheckedSchemas>,
+    schemas: Arc<dyn SchemaStore>,
     /// The times by which its reader has to order the records, unless those are their timestamps.
     pub(crate) times: Option<Rc<ColumnTimes>>,
     deletions: DeferredDeletions,
@@ -88,6 +92,8 @@ impl BareQuery {
             ),
             times: ColumnTimes::of(&plan, surroundings).map(Rc::new),
             deletions: DeferredDeletions::default(),
+            checked: plan.sources.iter().map(|_| CheckedSchemas::default()).collect(),
+            schemas: surroundings.schemas.clone(),
             plan,
             execution,
             produced,
@@ -121,9 +127,13 @@ impl BareQuery {
 
     pub(crate) fn process(&mut self, record: FetchedRecord<'_>, out: &mut dyn ResultSink) -> Flow {
         self.budget.next_row()?;
-        for source in self.plan.sources.iter().filter(|source| source.relation.topic == record.topic) {
+        let sources = self.plan.sources.iter().zip(&mut self.checked);
+        for (source, checked) in sources.filter(|(source, _)| source.relation.topic == record.topic) {
             self.budget.admit(source.row_estimate()(*record.value))?;
-            self.doubts.check(source, *record.key, *record.value);
+            self.doubts.check(source, record, checked, &*self.schemas)?;
+            if self.doubts.check_json(source, *record.value) {
+                self.doubts.note_wider_number(&source.relation.topic);
+            }
         }
         if self.execution == Execution::Following {
             self.doubts.report(out);

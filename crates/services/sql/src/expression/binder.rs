@@ -63,7 +63,7 @@ impl<'a> Binder<'a> {
             TermForm::Scalar(select) | TermForm::Exists(select) | TermForm::InQuery(select) => {
                 self.subquery(select, term)?
             }
-            TermForm::Interval { months, ms } => super::spellings::interval(*months, *ms, term.span)?,
+            TermForm::Interval { months, ms } => super::spellings::interval(*months, *ms, term.span),
             TermForm::Arithmetic(operator) => self.arithmetic(*operator, term)?,
             TermForm::Concatenation => self.concatenation(term)?,
             TermForm::Member(is_text) => self.member(*is_text, term)?,
@@ -141,15 +141,20 @@ impl<'a> Binder<'a> {
             },
             _ => self.bind(left)?,
         };
-        let (operator, of) = field(&whole, name)?;
+        let (operator, of) = self.field(&whole, name)?;
         Ok(Expression { operator, of, span: name.span, operands: vec![whole] })
+    }
+
+    fn field(&self, whole: &Expression, name: &Identifier) -> Checked<(Operator, SqlType)> {
+        let is_declared = self.scope.declared.len() == self.scope.sources.len();
+        if is_declared { field(whole, name) } else { spelled_field(whole, name) }
     }
 
     /// Checks and converts the operands of an operator. Returns it with the type of its result.
     fn operator(&self, term: &Term, operands: &mut Vec<Expression>) -> Checked<(Operator, SqlType)> {
         let test = |operator| Ok((operator, SqlType::Boolean));
         match &term.form {
-            TermForm::Field(name) => field(&operands[0], name),
+            TermForm::Field(name) => self.field(&operands[0], name),
             TermForm::Subscript => Ok((Operator::Subscript, subscript(operands)?)),
             TermForm::Cast(syntax) => Ok((Operator::Cast, cast(&operands[0], cast_target(syntax, self.types)?)?)),
             TermForm::Negate => Ok((Operator::Negate, expect_number(&operands[0])?)),
@@ -250,12 +255,20 @@ fn expect_number(operand: &Expression) -> Checked<SqlType> {
     Ok(operand.of.clone())
 }
 
-pub(super) fn field(whole: &Expression, name: &Identifier) -> Checked<(Operator, SqlType)> {
+/// Like [`field`], but a field with exactly this spelling comes first.
+pub(super) fn spelled_field(whole: &Expression, name: &Identifier) -> Checked<(Operator, SqlType)> {
+    let fields = if let SqlType::Struct(fields) = &whole.of { &fields[..] } else { &[] };
+    field(whole, &name.as_spelled(fields.iter().map(|(name, _)| name.as_str())))
+}
+
+fn field(whole: &Expression, name: &Identifier) -> Checked<(Operator, SqlType)> {
     let SqlType::Struct(fields) = &whole.of else {
         return Err(name.span.error(format!("only a struct has fields, but {name} is taken from {}", whole.of)));
     };
     let names = || fields.iter().map(|(name, _)| name.as_str());
-    let unknown = || name.span.error(format!("the struct has no field {name}{}", suggestion(&name.typed, names())));
+    let unknown = || {
+        name.span.error(format!("the struct has no field {name}{}", suggestion(&name.typed, names()))).of_unknown_name()
+    };
     name.position(names()).map(|at| (Operator::Field(at), fields[at].1.clone())).ok_or_else(unknown)
 }
 

@@ -2,11 +2,12 @@
 
 use super::binder::{Binder, cast, constant, expect};
 use super::coercions::{as_timestamp, text_literal, type_literals};
+use super::spellings::interval;
 use super::{Expression, Operator};
 use crate::error::{Checked, Span, SqlError};
 use crate::functions::{CallSite, FunctionBody, LambdaUse, Parameter, Resolution, SqlFunction, is_whole_field};
 use crate::syntax::tree::{Identifier, Term, TermForm};
-use crate::syntax::unit_ms;
+use crate::syntax::{read_interval, unit_ms};
 use crate::types::{SqlType, as_double};
 use ottla_connector::Value;
 use std::sync::Arc;
@@ -31,7 +32,11 @@ impl Binder<'_> {
                     self.json_or_null(value)
                 }
                 _ => {
-                    let arguments = self.arguments(function, terms)?;
+                    let mut arguments = self.arguments(function, terms)?;
+                    if function.name == "AGE" && arguments.len() == 1 {
+                        let today = Identifier { typed: "CURRENT_DATE".to_owned(), ..name.clone() };
+                        arguments.splice(..0, self.present_time(&today).transpose()?);
+                    }
                     let is_whole = function.name == "DATE_PART"
                         && arguments.first().and_then(text_literal).is_some_and(is_whole_field);
                     let call = self.applied(function, arguments, span)?;
@@ -71,8 +76,14 @@ impl Binder<'_> {
         }
         if function.resolve(&Vec::from_iter(arguments.iter().map(|it| it.of.clone()))).is_none() {
             for (at, (term, argument)) in terms.iter().zip(&mut arguments).enumerate() {
-                if function.takes_timestamp(at) {
+                if function.takes(at, "TIMESTAMP") {
                     as_timestamp(term, argument)?;
+                } else if let Some((months, ms)) =
+                    text_literal(argument).and_then(read_interval).filter(|_| function.takes(at, "INTERVAL"))
+                {
+                    *argument = interval(months, ms, argument.span);
+                } else if function.name.starts_with("JSON") && at == 0 && argument.of.is_nested() {
+                    *argument = self.json_or_null(argument.clone())?;
                 } else if self.rules.is_transient && function.name.starts_with("CONCAT") && !argument.of.is_text() {
                     *argument = argument.clone().cast_to(&cast(argument, SqlType::String)?);
                 }

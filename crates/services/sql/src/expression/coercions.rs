@@ -100,6 +100,9 @@ pub(super) fn unify(mut operands: Vec<&mut Expression>) -> Checked<SqlType> {
 
 /// Numbers and times are compared as they are. A text beside a time is read as one.
 pub(super) fn comparable(left: &mut Expression, right: &mut Expression) -> Checked<()> {
+    for side in [&mut *left, &mut *right].into_iter().filter(|side| side.of == SqlType::CalendarInterval) {
+        *side = side.clone().cast_to(&SqlType::Interval);
+    }
     for [text, time] in [[0, 1], [1, 0]] {
         let both = [&mut *left, &mut *right];
         if both[text].of.is_text() && both[time].of.is_temporal() {

@@ -27,6 +27,8 @@ pub(crate) struct ColumnScope {
     pub(crate) width: usize,
     /// That of the query around a subquery.
     pub(crate) outer: Option<std::rc::Rc<ColumnScope>>,
+    /// The positions of the sources that a statement has declared. There a name without quotes means its capitals.
+    pub(crate) declared: Vec<usize>,
 }
 
 impl ColumnScope {
@@ -71,6 +73,10 @@ impl ColumnScope {
             .collect();
         let names = || visible.iter().map(|column| column.name.as_str());
         let mut matches: Vec<&ScopeColumn> = name.matches(names()).into_iter().map(|at| visible[at]).collect();
+        for column in matches.iter_mut().filter(|it| it.source.is_some_and(|own| !self.declared.contains(&own))) {
+            let spelled = visible.iter().find(|other| other.source == column.source && other.name == name.typed);
+            *column = spelled.unwrap_or(column);
+        }
         if matches.is_empty() {
             let is_meant = |it: &&ScopeColumn| name.position([it.name.as_str()].into_iter()).is_some();
             matches.extend(self.fallbacks.iter().filter(|it| source.is_none() || it.source == source).filter(is_meant));

@@ -4,17 +4,25 @@ use super::binder::{self, Binder, constant};
 use super::coercions::{as_timestamp, text_literal};
 use super::{Expression, Operator};
 use crate::error::{Checked, Span};
-use crate::syntax::tree::{Arithmetic, Identifier, Term, TermForm, TypeSyntax};
+use crate::syntax::tree::{Arithmetic, Identifier, Term, TypeSyntax};
 use crate::types::{SqlType, cast_target};
 use ottla_connector::Value;
 
-pub(super) fn interval(months: i32, ms: i64, span: Span) -> Checked<Expression> {
-    if months != 0 {
-        return Err(
-            span.error("months have no fixed length, so they can only be added to a time or subtracted from it")
-        );
-    }
-    Ok(Expression::leaf(Operator::Constant(Value::Int64(ms)), SqlType::Interval, span))
+pub(super) fn interval(months: i32, ms: i64, span: Span) -> Expression {
+    let (value, of) = match months {
+        0 => (Value::Int64(ms), SqlType::Interval),
+        _ => (Value::Struct(vec![Value::Int32(months), Value::Int64(ms)]), SqlType::CalendarInterval),
+    };
+    Expression::leaf(Operator::Constant(value), of, span)
+}
+
+fn calculated(operator: Arithmetic, operands: Vec<Expression>, span: Span) -> Checked<Expression> {
+    Ok(Expression {
+        operator: Operator::Arithmetic(operator),
+        of: binder::arithmetic(operator, &operands)?,
+        operands,
+        span,
+    })
 }
 
 impl Binder<'_> {
@@ -35,18 +43,13 @@ impl Binder<'_> {
         if matches!(operator, Arithmetic::Add | Arithmetic::Subtract) && self.scope.is_keyword_all(&term.operands[0]) {
             return self.behind_all(operator, &term.operands[1]);
         }
-        let mut operands = vec![self.bind(&term.operands[0])?];
-        if operands[0].of == SqlType::Date && matches!(term.operands[1].form, TermForm::Interval { .. }) {
+        let mut operands = vec![self.bind(&term.operands[0])?, self.bind(&term.operands[1])?];
+        if operands[0].of == SqlType::Date && operands[1].of.declarable() == SqlType::Interval {
             operands[0] = operands[0].clone().cast_to(&SqlType::LocalTimestamp);
         }
-        match (operator, &term.operands[1].form) {
-            (Arithmetic::Add | Arithmetic::Subtract, &TermForm::Interval { months, ms }) if months != 0 => {
-                as_timestamp(&term.operands[0], &mut operands[0])?;
-                let months = if operator == Arithmetic::Add { months } else { months.saturating_neg() };
-                operands.push(constant(Value::Int32(months), term.span));
-                operands = vec![self.built_in("ADD_MONTHS", operands, term.span)?, interval(0, ms, term.span)?];
-            }
-            _ => operands.push(self.bind(&term.operands[1])?),
+        if let Some(at) = operands.iter().position(|it| it.of == SqlType::CalendarInterval) {
+            let months = operands.remove(at);
+            return self.with_months(operator, (&term.operands[1 - at], operands.remove(0)), (at, months));
         }
         let has_time = operands.iter().any(|it| it.of.counts_ms());
         let subtracts_texts = operator == Arithmetic::Subtract && operands.iter().all(|it| it.of.is_text());
@@ -69,8 +72,38 @@ impl Binder<'_> {
         if has_time {
             term.operands.iter().zip(&mut operands).try_for_each(|(term, operand)| as_timestamp(term, operand))?;
         }
-        let of = binder::arithmetic(operator, &operands)?;
-        Ok(Expression { operator: Operator::Arithmetic(operator), operands, of, span: term.span })
+        calculated(operator, operands, term.span)
+    }
+
+    /// Adds an interval with months to a time, subtracts it from one, or multiplies it. `at` is its position among the operands.
+    fn with_months(
+        &self,
+        operator: Arithmetic,
+        (term, mut other): (&Term, Expression),
+        (at, interval): (usize, Expression),
+    ) -> Checked<Expression> {
+        let span = interval.span;
+        let months = interval.clone().within(Operator::Field(0), SqlType::Integer);
+        let rest = interval.within(Operator::Field(1), SqlType::Interval);
+        if operator == Arithmetic::Multiply && matches!(other.of, SqlType::Integer | SqlType::BigInt) {
+            let is_present =
+                other.clone().within(Operator::IsNull, SqlType::Boolean).within(Operator::Not, SqlType::Boolean);
+            let months = calculated(operator, vec![months, other.clone()], span)?.cast_to(&SqlType::Integer);
+            let operands = vec![months, calculated(operator, vec![rest, other], span)?];
+            return Ok(Expression { operator: Operator::Struct, operands, of: SqlType::CalendarInterval, span }
+                .only_if(is_present));
+        }
+        as_timestamp(term, &mut other)?;
+        let months = match (operator, at) {
+            (Arithmetic::Add, _) if other.of.is_timestamp() || other.of == SqlType::Null => months,
+            (Arithmetic::Subtract, 1) if other.of.is_timestamp() || other.of == SqlType::Null => {
+                months.within(Operator::Negate, SqlType::Integer)
+            }
+            _ => return Err(span.error(
+                "months have no fixed length, so they can only be multiplied, added to a time or subtracted from it",
+            )),
+        };
+        calculated(operator, vec![self.built_in("ADD_MONTHS", vec![other, months], span)?, rest], span)
     }
 
     /// `||` joins texts, bytes or two arrays. Beside a text, any other value is cast to one.
@@ -101,7 +134,7 @@ impl Binder<'_> {
             }
             (SqlType::Struct(_), Some(name)) => {
                 let name = Identifier { typed: name.to_owned(), is_quoted: false, span: step.span };
-                let (operator, of) = binder::field(&whole, &name)?;
+                let (operator, of) = binder::spelled_field(&whole, &name)?;
                 whole.within(operator, of)
             }
             (of, _) => {

@@ -1,7 +1,7 @@
 //! Between the types of SQL and the schemas of Connect. Fields are matched by their names, so that schemas can evolve.
 
 use crate::types::{Computed, SqlType, as_double, bad, cast, decimal, parse_as, time};
-use ottla_connector::convert::{ANY_JSON, MICRO_INSTANT, NANO_INSTANT, PRECISION};
+use ottla_connector::convert::{ANY_JSON, MICRO_INSTANT, NANO_INSTANT, PRECISION, RECURSIVE_RECORD, STRING_FORMAT};
 use ottla_connector::data::json::in_field;
 use ottla_connector::data::{Field, Logical, Type};
 use ottla_connector::{Schema, Value};
@@ -72,8 +72,11 @@ pub(crate) fn sql_type(schema: &Schema) -> SqlType {
         (None, Type::Int64) => SqlType::BigInt,
         (None, Type::Float32 | Type::Float64) => SqlType::Double,
         (None, Type::String) => match schema.name.as_deref() {
-            Some(ANY_JSON) => SqlType::Json { has_times: false },
+            Some(ANY_JSON | RECURSIVE_RECORD) => SqlType::Json { has_times: false },
             Some("io.debezium.time.ZonedTimestamp") => SqlType::TimeText,
+            _ if schema.parameters.iter().any(|(name, it)| name == STRING_FORMAT && it.starts_with("date")) => {
+                SqlType::TimeText
+            }
             _ => SqlType::String,
         },
         (None, Type::Bytes) => SqlType::Bytes,
@@ -92,7 +95,7 @@ pub(super) fn connect_schema(of: &SqlType, name: Option<&str>) -> Schema {
     let schema = match of {
         SqlType::Boolean => Schema::of(Type::Boolean),
         SqlType::Integer => Schema::of(Type::Int32),
-        SqlType::BigInt | SqlType::Interval => Schema::of(Type::Int64),
+        SqlType::BigInt | SqlType::Interval | SqlType::CalendarInterval => Schema::of(Type::Int64),
         SqlType::Double => Schema::of(Type::Float64),
         SqlType::Null | SqlType::String | SqlType::TimeText | SqlType::Json { .. } | SqlType::JsonOrText { .. } => {
             Schema::of(Type::String)

@@ -1,6 +1,6 @@
 //! Which format a key or a value has, and which columns it can hold.
 
-use super::connect::connect_schema;
+use super::connect::{connect_schema, has_capitals};
 use super::registry::{CodecError, SchemaStore};
 use crate::types::{SqlType, bad};
 use ottla_client::data::Part;
@@ -8,8 +8,7 @@ use ottla_connector::convert::EXACT_TYPES;
 use ottla_connector::convert::payload::{self, PayloadFormat};
 use ottla_connector::{Properties, Schema};
 use ottla_schema::Format;
-use ottla_schema::client::{Definition, SchemaId, read_message_path};
-use ottla_schema::protobuf::message_at;
+use ottla_schema::client::{Definition, SchemaId};
 use std::sync::Arc;
 
 /// The name that ksqlDB gives to Avro records. A subject that ksqlDB has written accepts no other name.
@@ -39,6 +38,22 @@ pub(crate) enum ProtobufNulls {
     Wrapper,
 }
 
+/// Which members of plain JSON a column reads.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum NameCase {
+    /// The column was inferred, so it has the name of its member.
+    Exact,
+    /// The column was declared, so it may have the capitals of that name.
+    Capitals,
+}
+
+impl NameCase {
+    /// Returns whether a column reads a member with another name, if no member has its own.
+    pub(super) fn admits(self, member: &str, column: &str) -> bool {
+        self == NameCase::Capitals && has_capitals(member, column)
+    }
+}
+
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct PartEncoding {
     pub(crate) format: RecordFormat,
@@ -50,6 +65,7 @@ pub(crate) struct PartEncoding {
     /// The name of the Avro record or the Protobuf message.
     pub(crate) full_name: Option<String>,
     pub(crate) nulls: Option<ProtobufNulls>,
+    pub(crate) case: NameCase,
 }
 
 /// The columns of a key or a value, with their encoding.
@@ -113,7 +129,15 @@ impl RecordFormat {
 
 impl PartEncoding {
     pub(crate) fn of(format: RecordFormat) -> PartEncoding {
-        PartEncoding { format, is_wrapped: true, delimiter: ',', schema_id: None, full_name: None, nulls: None }
+        PartEncoding {
+            format,
+            is_wrapped: true,
+            delimiter: ',',
+            schema_id: None,
+            full_name: None,
+            nulls: None,
+            case: NameCase::Capitals,
+        }
     }
 
     /// Returns the code that reads a format with schemas, with the types that the lake sees too.
@@ -150,22 +174,6 @@ impl PartEncoding {
         let mut reader = self.reading_format()?.reader(schemas.by_id(at, SchemaId::Number(id))?)?;
         Ok(reader.schema(self.full_name.as_deref())?)
     }
-}
-
-/// Returns the schema of the Protobuf message that a value names, with its full name unless that is the first of its file.
-pub(crate) fn named_message(
-    topic: &str,
-    encoding: &PartEncoding,
-    mut record: &[u8],
-    schemas: &dyn SchemaStore,
-) -> Option<(Option<String>, Arc<Schema>)> {
-    let id = SchemaId::read(&mut record).ok()?;
-    let ottla_schema::Schema::Protobuf(file) = schemas.by_id((topic, Part::Value), id).ok()? else { return None };
-    let path = read_message_path(&mut &*record).ok()?;
-    let name = message_at(&file.descriptor().ok()?, &path)?.full_name().to_owned();
-    let data =
-        encoding.reading_format().ok()?.reader(ottla_schema::Schema::Protobuf(file)).ok()?.decode(record).ok()?;
-    Some(((!matches!(path[..], [] | [0])).then_some(name), data.schema?))
 }
 
 impl PartLayout {

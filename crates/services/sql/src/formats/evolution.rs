@@ -1,13 +1,16 @@
-//! Gives an old Avro record the defaults and the present names of a newer schema, as a consumer with that schema sees it.
+//! Gives an old record the defaults and the present names of a newer schema, as a consumer with that schema sees it.
 
 use super::connect::{field_of, import, in_ms};
+use super::encoding::NameCase;
 use super::json::read_json;
 use crate::types::{Computed, SqlType, bad};
-use ottla_connector::data::Decimal;
+use ottla_connector::convert::PROTOBUF_TAG;
 use ottla_connector::data::json::in_field;
+use ottla_connector::data::{self, Decimal, Type};
 use ottla_connector::{Schema, Value};
 use ottla_schema::avro::{AvroSchema, Field, Kind, TypeId};
 use serde_json::Value as Json;
+use std::sync::Arc;
 
 /// The schema from which the columns were taken.
 pub(super) struct ReaderSchema {
@@ -102,8 +105,35 @@ impl ReaderSchema {
                     .map_or(1, |it| it.1);
                 in_ms(number.as_i64().unwrap_or(0), per_ms, to)?
             }
-            _ => return read_json(&json.to_string(), to),
+            _ => return read_json(&json.to_string(), to, NameCase::Capitals),
         };
         import(value, None, to)
     }
+}
+
+/// Returns a Protobuf message in which each field has the name that another version gives to its number.
+///
+/// `hidden` has the names within masked paths. A column must not read such a field under another name.
+pub(super) fn renamed_by_numbers(written: &Schema, present: &Schema, hidden: &[String]) -> Schema {
+    let inner = |own: &Schema, other: &Schema| Arc::new(renamed_by_numbers(own, other, hidden));
+    let number = |field: &data::Field| field.schema.parameters.iter().find(|it| it.0 == PROTOBUF_TAG).cloned();
+    let named = |all: &[data::Field], name: &str| all.iter().find(|field| *field.name == *name).cloned();
+    let kind = match (&written.kind, &present.kind) {
+        (Type::Struct(own), Type::Struct(others)) => {
+            let field = |field: &data::Field| {
+                let is_hidden = hidden.iter().any(|name| name.eq_ignore_ascii_case(&field.name));
+                let is_twin = |other: &&data::Field| number(field).is_some() && number(other) == number(field);
+                let renamed = others.iter().find(is_twin).filter(|new| !is_hidden && named(own, &new.name).is_none());
+                match named(others, &field.name).or(renamed.cloned()) {
+                    Some(twin) => data::Field::new(&*twin.name, inner(&field.schema, &twin.schema)),
+                    None => field.clone(),
+                }
+            };
+            Type::Struct(own.iter().map(field).collect())
+        }
+        (Type::Array(own), Type::Array(other)) => Type::Array(inner(own, other)),
+        (Type::Map(keys, own), Type::Map(_, other)) => Type::Map(keys.clone(), inner(own, other)),
+        (own, _) => own.clone(),
+    };
+    Schema { kind, ..written.clone() }
 }

@@ -1,6 +1,7 @@
 //! Reads plain JSON as the types of columns direct. No error shows a part of the record.
 
-use super::connect::{has_capitals, of_integer};
+use super::connect::of_integer;
+use super::encoding::NameCase;
 use crate::functions::{compact, map_of};
 use crate::types::{Computed, SqlType, bad, decimal, parse_as};
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -10,8 +11,18 @@ use ottla_connector::data::json::in_field;
 use ottla_connector::data::json::split::{each_member, items, members};
 use std::borrow::Cow;
 
+/// How JSON differs from all values from which its type was inferred.
+#[derive(Clone, Copy, Default, PartialEq, Debug)]
+pub(crate) struct JsonSurprises {
+    /// An object has a value in a field that its type lacks.
+    pub(crate) has_unknown_field: bool,
+    /// A value is converted, such as a number to a text or a string to a number.
+    pub(crate) has_other_kind: bool,
+    pub(crate) has_wider_number: bool,
+}
+
 /// Reads one JSON value without spaces around it. Members that the type does not name are not converted.
-pub(crate) fn read_json(json: &str, to: &SqlType) -> Computed<Value> {
+pub(crate) fn read_json(json: &str, to: &SqlType, case: NameCase) -> Computed<Value> {
     let misfit =
         || bad(format!("the JSON value does not fit {}", if to.is_nested() { shape_of(to) } else { to.to_string() }));
     if json == "null" {
@@ -20,30 +31,30 @@ pub(crate) fn read_json(json: &str, to: &SqlType) -> Computed<Value> {
     match to {
         SqlType::Struct(fields) => {
             let mut values = Vec::with_capacity(fields.len());
-            for ((name, to), (json, _)) in fields.iter().zip(field_texts(json, fields).ok_or_else(misfit)?) {
-                values.push(read_json(json, to).map_err(|why| in_field(name, &why))?);
+            for ((name, to), (json, _)) in fields.iter().zip(field_texts(json, fields, case).ok_or_else(misfit)?) {
+                values.push(read_json(json, to, case).map_err(|why| in_field(name, &why))?);
             }
             Ok(Value::Struct(values))
         }
         SqlType::Array(to) => items(json)
             .ok_or_else(misfit)?
             .iter()
-            .map(|it| read_json(it, to))
+            .map(|it| read_json(it, to, case))
             .collect::<Computed<_>>()
             .map(Value::Array),
-        SqlType::Map(keys, values) => entries(json, keys, values)?.ok_or_else(misfit),
+        SqlType::Map(keys, values) => entries(json, keys, values, case)?.ok_or_else(misfit),
         _ => single(json, to)?.ok_or_else(misfit),
     }
 }
 
 /// Returns the JSON of each field, with whether a member has exactly its name. Of several members, the last one counts.
-fn field_texts<'a>(json: &'a str, fields: &[(String, SqlType)]) -> Option<Vec<(&'a str, bool)>> {
+fn field_texts<'a>(json: &'a str, fields: &[(String, SqlType)], case: NameCase) -> Option<Vec<(&'a str, bool)>> {
     let mut texts = vec![("null", false); fields.len()];
     each_member(json, |member, json| {
         for ((name, _), (text, is_exact)) in fields.iter().zip(&mut texts) {
             if *name == *member {
                 (*text, *is_exact) = (json, true);
-            } else if !*is_exact && has_capitals(&member, name) {
+            } else if !*is_exact && case.admits(&member, name) {
                 *text = json;
             }
         }
@@ -51,26 +62,48 @@ fn field_texts<'a>(json: &'a str, fields: &[(String, SqlType)]) -> Option<Vec<(&
     Some(texts)
 }
 
-/// Returns whether JSON has a value in a field that its type lacks, at any depth.
-pub(crate) fn has_unknown_field(json: &str, of: &SqlType) -> bool {
-    has_leaf(json, of, |_, of| of.is_none())
+/// Returns the type that is inferred for a value which is no object and no array.
+pub(super) fn plain_type(json: &str) -> SqlType {
+    match json.as_bytes().first() {
+        Some(b'"') => SqlType::TimeText,
+        Some(b't' | b'f') => SqlType::Boolean,
+        Some(b'n') => SqlType::Null,
+        _ if json.parse::<i64>().is_ok() => SqlType::BigInt,
+        _ if json.parse::<u64>().is_ok() => SqlType::decimal(20, 0),
+        _ => SqlType::Double,
+    }
 }
 
-/// Returns whether a type has a text for a part of some JSON that is no string.
-pub(crate) fn is_read_as_text(json: &str, of: &SqlType) -> bool {
-    has_leaf(json, of, |json, of| of.is_some_and(|of| of.is_text() && !of.has_json()) && !json.starts_with('"'))
+/// Returns true only if a value has no [`JsonSurprises`]. It does not look into an object or an array.
+#[inline]
+pub(super) fn is_expected(json: &str, of: &SqlType) -> bool {
+    match (json.as_bytes().first(), of) {
+        (Some(b'n'), _) | (Some(b't' | b'f'), SqlType::Boolean) => true,
+        (Some(b'"'), _) => of.is_text(),
+        (Some(b'-' | b'0'..=b'9'), SqlType::Double) => true,
+        (_, SqlType::BigInt) => json.len() < 19 && json.bytes().all(|byte| matches!(byte, b'-' | b'0'..=b'9')),
+        _ => of.has_json(),
+    }
 }
 
-/// Looks at each part that is not null and that its type does not take apart. A field that the type lacks has no type.
-fn has_leaf(json: &str, of: &SqlType, is_wanted: fn(&str, Option<&SqlType>) -> bool) -> bool {
-    match of {
-        SqlType::Struct(fields) => members(json).unwrap_or_default().iter().any(|(name, json)| {
-            let known = fields.iter().find(|(own, _)| **own == **name);
-            known.map_or_else(|| *json != "null" && is_wanted(json, None), |(_, of)| has_leaf(json, of, is_wanted))
-        }),
-        SqlType::Array(of) => items(json).unwrap_or_default().iter().any(|it| has_leaf(it, of, is_wanted)),
-        SqlType::Map(_, of) => members(json).unwrap_or_default().iter().any(|(_, it)| has_leaf(it, of, is_wanted)),
-        _ => json != "null" && is_wanted(json, Some(of)),
+impl JsonSurprises {
+    /// Adds those of a value, at any depth.
+    pub(crate) fn add(&mut self, json: &str, of: &SqlType) {
+        match of {
+            _ if is_expected(json, of) => {}
+            SqlType::Struct(fields) => {
+                _ = each_member(json, |name, json| match fields.iter().find(|it| it.0 == name) {
+                    Some((_, of)) => self.add(json, of),
+                    None => self.has_unknown_field |= json != "null",
+                })
+            }
+            SqlType::Array(of) => items(json).into_iter().flatten().for_each(|item| self.add(item, of)),
+            SqlType::Map(_, of) => _ = each_member(json, |_, json| self.add(json, of)),
+            _ if of.is_number() && !json.starts_with('"') => {
+                self.has_wider_number |= plain_type(json).common(of).is_some_and(|wider| wider != *of);
+            }
+            _ => self.has_other_kind = true,
+        }
     }
 }
 
@@ -79,18 +112,18 @@ fn shape_of(of: &SqlType) -> String {
 }
 
 /// A map is an object, or an array of pairs if its keys are no strings.
-fn entries(json: &str, keys: &SqlType, values: &SqlType) -> Computed<Option<Value>> {
+fn entries(json: &str, keys: &SqlType, values: &SqlType, case: NameCase) -> Computed<Option<Value>> {
     let mut found = Vec::new();
     if let Some(members) = members(json) {
         for (name, value) in members {
-            found.push((parse_as(&name, keys)?, read_json(value, values)?));
+            found.push((parse_as(&name, keys)?, read_json(value, values, case)?));
         }
         return Ok(Some(map_of(found)));
     }
     let Some(pairs) = items(json) else { return Ok(None) };
     for pair in pairs {
         let [key, value] = items(pair).unwrap_or_default()[..] else { return Ok(None) };
-        found.push((read_json(key, keys)?, read_json(value, values)?));
+        found.push((read_json(key, keys, case)?, read_json(value, values, case)?));
     }
     Ok(Some(map_of(found)))
 }

@@ -11,14 +11,17 @@ mod json;
 mod kafka;
 mod objects;
 mod reader;
+mod record_types;
 mod registry;
 mod writer;
 
 pub(crate) use connect::sql_type;
-pub(crate) use encoding::{PartEncoding, PartLayout, ProtobufNulls, RecordFormat, named_message};
-pub(crate) use envelope::columns_of_envelopes;
-pub(crate) use inference::{infer_json, unsampled_parts, widened_columns, with_texts_for_unsampled};
-pub(crate) use json::{has_unknown_field, is_read_as_text, read_json};
-pub(crate) use reader::{PartReader, SchemaHeaders, id_header};
+pub(crate) use encoding::{NameCase, PartEncoding, PartLayout, ProtobufNulls, RecordFormat};
+pub(crate) use inference::{ANY_VALUE, JsonShape, Widening, widened_columns};
+pub(crate) use json::JsonSurprises;
+#[cfg(test)]
+pub(crate) use json::read_json;
+pub(crate) use reader::{PartReader, SchemaHeaders, id_header, text};
+pub(crate) use record_types::{EnvelopeTypes, RecordFrame, with_fields_of};
 pub(crate) use registry::{CodecError, MemorySchemas, RemoteSchemas, SchemaStore, subject};
 pub(crate) use writer::PartWriter;

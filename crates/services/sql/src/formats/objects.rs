@@ -1,7 +1,7 @@
 //! Reads and writes the objects of plain JSON in a topic, whose members are nearly always the same.
 
-use super::connect::has_capitals;
-use super::json::read_json;
+use super::encoding::NameCase;
+use super::json::{is_expected, read_json};
 use crate::types::{Computed, SqlType};
 use ottla_connector::data::Field;
 use ottla_connector::data::json::split::{MemberLayout, members};
@@ -17,6 +17,8 @@ pub(super) struct ObjectReader {
     /// With the position of the column that each member fills.
     known: Option<(MemberLayout, Vec<Option<usize>>)>,
     misses: u32,
+    /// Whether the last record had the names of an earlier one, and in each column a value that [`is_expected`].
+    pub(super) was_usual: bool,
 }
 
 /// The text before each value of an object.
@@ -24,18 +26,21 @@ pub(super) struct ObjectWriter(Vec<Vec<u8>>);
 
 impl ObjectReader {
     /// Returns None for a record with another layout, and for a wrong one.
-    pub(super) fn read(&mut self, json: &str, columns: &[(String, SqlType)]) -> Option<Vec<Value>> {
+    pub(super) fn read(&mut self, json: &str, columns: &[(String, SqlType)], case: NameCase) -> Option<Vec<Value>> {
+        let mut is_usual = true;
         let values = self.known.as_ref().and_then(|(layout, targets)| {
             let mut values: Vec<Value> = columns.iter().map(|_| Value::Null).collect();
             layout.each_value(json, |at, json| {
                 let Some(column) = targets[at] else { return Some(()) };
-                read_json(json, &columns[column].1).ok().map(|value| values[column] = value)
+                is_usual &= is_expected(json, &columns[column].1);
+                read_json(json, &columns[column].1, case).ok().map(|value| values[column] = value)
             })?;
             Some(values)
         });
+        self.was_usual = is_usual && values.is_some();
         if values.is_none() {
             if self.misses == 0 {
-                self.known = MemberLayout::of(json).zip(targets(json, columns));
+                self.known = MemberLayout::of(json).zip(targets(json, columns, case));
             }
             self.misses = (self.misses + 1) % MISSES_MAX;
         }
@@ -44,11 +49,10 @@ impl ObjectReader {
 }
 
 /// Returns None unless each column has one member at most, and each member one column.
-fn targets(json: &str, columns: &[(String, SqlType)]) -> Option<Vec<Option<usize>>> {
+fn targets(json: &str, columns: &[(String, SqlType)], case: NameCase) -> Option<Vec<Option<usize>>> {
     let mut targets = Vec::new();
     for (name, _) in members(json)? {
-        let mut fitting =
-            (0..columns.len()).filter(|at| columns[*at].0 == name || has_capitals(&name, &columns[*at].0));
+        let mut fitting = (0..columns.len()).filter(|at| columns[*at].0 == name || case.admits(&name, &columns[*at].0));
         let target = fitting.next();
         if fitting.next().is_some() || target.is_some() && targets.contains(&target) {
             return None;
@@ -82,7 +86,7 @@ impl ObjectWriter {
 
 #[cfg(test)]
 mod tests {
-    use super::{ObjectReader, SqlType, Value, read_json};
+    use super::{NameCase::Capitals, ObjectReader, SqlType, Value, read_json};
 
     #[test]
     fn each_result_is_that_of_the_plain_reader_whatever_record_came_before() {
@@ -101,10 +105,10 @@ mod tests {
         let mut taken = 0;
         for (before, record) in records.iter().flat_map(|before| records.map(|record| (before, record))) {
             let mut reader = ObjectReader::default();
-            reader.read(before, &columns);
-            let Some(values) = reader.read(record, &columns) else { continue };
+            reader.read(before, &columns, Capitals);
+            let Some(values) = reader.read(record, &columns, Capitals) else { continue };
             assert_eq!(
-                read_json(record, &SqlType::Struct(columns.clone())),
+                read_json(record, &SqlType::Struct(columns.clone()), Capitals),
                 Ok(Value::Struct(values)),
                 "{before} {record}"
             );

@@ -1,9 +1,9 @@
 //! Reads some columns of a key or a value.
 
-use super::connect::{convert_times, field_of, import};
+use super::connect::{convert_times, field_of, has_capitals, import};
 use super::encoding::{PartEncoding, PartLayout, RecordFormat};
 use super::envelope::EnvelopeReader;
-use super::evolution::ReaderSchema;
+use super::evolution::{ReaderSchema, renamed_by_numbers};
 use super::fields::FieldMatch;
 use super::objects::ObjectReader;
 use super::registry::{CodecError, SchemaStore, parsed};
@@ -12,8 +12,8 @@ use crate::types::{Computed, SqlType, bad};
 use ottla_client::data::Part;
 use ottla_connector::convert::payload::PayloadReader;
 use ottla_connector::data::json::in_field;
-use ottla_connector::{Data, Value};
-use ottla_schema::client::{PartSchemaId, SchemaId};
+use ottla_connector::{Data, Schema, Value};
+use ottla_schema::client::{PartSchemaId, SchemaId, origin_header, read_message_path};
 use serde::de::IgnoredAny;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -39,6 +39,20 @@ pub(crate) struct SchemaHeaders<'a> {
     pub(crate) origin: Option<&'a [u8]>,
 }
 
+impl<'a> SchemaHeaders<'a> {
+    /// Finds them among the names and values of all headers.
+    pub(crate) fn of(all: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>, part: Part) -> SchemaHeaders<'a> {
+        let mut prefix = None;
+        let others = all.inspect(|(name, value)| {
+            if *name == id_header(part).as_bytes() {
+                prefix = *value;
+            }
+        });
+        let origin = origin_header(others).and_then(|(_, topic)| topic);
+        SchemaHeaders { prefix, origin }
+    }
+}
+
 pub(crate) struct PartReader {
     topic: String,
     part: Part,
@@ -58,6 +72,8 @@ pub(crate) struct PartReader {
     fields: Option<FieldMatch>,
     /// The Avro schema of the columns. It is fetched for the first record that has another one.
     newest: OnceCell<Option<ReaderSchema>>,
+    /// Some Protobuf messages as they were written, and with the names of the columns' schema.
+    renamed: Vec<[Arc<Schema>; 2]>,
     hidden: Vec<String>,
 }
 
@@ -87,6 +103,7 @@ impl PartReader {
             objects: ObjectReader::default(),
             fields: None,
             newest: OnceCell::new(),
+            renamed: Vec::new(),
             hidden,
         }
     }
@@ -121,6 +138,11 @@ impl PartReader {
         })
     }
 
+    /// Returns true only if the last record was plain JSON with the names of an earlier one, and without [`json::JsonSurprises`].
+    pub(crate) fn was_usual(&self) -> bool {
+        self.objects.was_usual
+    }
+
     fn read_line(&self, line: &str) -> Computed<Vec<Value>> {
         let PartLayout { columns, encoding } = &self.layout;
         let cells = delimited::cells(line, encoding.delimiter)?;
@@ -136,11 +158,11 @@ impl PartReader {
     /// An object or an array is checked while it is split. The whole text is checked only if that has not happened.
     fn read_json(&mut self, json: &str) -> Computed<Value> {
         if let SqlType::Struct(columns) = &self.read_as
-            && let Some(values) = self.objects.read(json, columns)
+            && let Some(values) = self.objects.read(json, columns, self.layout.encoding.case)
         {
             return Ok(Value::Struct(values));
         }
-        let value = json::read_json(json, &self.read_as);
+        let value = json::read_json(json, &self.read_as, self.layout.encoding.case);
         if (value.is_err() || !self.read_as.is_nested()) && serde_json::from_str::<IgnoredAny>(json).is_err() {
             return Err(bad("it is no JSON"));
         }
@@ -156,6 +178,52 @@ impl PartReader {
         }
     }
 
+    /// Returns a reader that need not build the fields without a wanted column. In another version than that of the columns,
+    /// any field may have an earlier name of one.
+    fn payload_reader(
+        &self,
+        schema: ottla_schema::Schema,
+        id: Option<SchemaId>,
+    ) -> Result<Box<dyn PayloadReader>, CodecError> {
+        let mut reader = self.layout.encoding.reading_format()?.reader(schema)?;
+        let has_present_names = self.layout.encoding.schema_id.is_none_or(|own| Some(SchemaId::Number(own)) == id);
+        if let (SqlType::Struct(columns), true, Ok(Some(written))) =
+            (&self.read_as, has_present_names, reader.schema(None))
+        {
+            let is_unused =
+                |name: &str| columns.iter().all(|(column, _)| column != name && !has_capitals(name, column));
+            reader.leave_out(written.fields().iter().map(|field| is_unused(&field.name)).collect());
+        }
+        Ok(reader)
+    }
+
+    /// Returns a Protobuf message with the names that its numbers have in the schema `own_id`, if that has the message.
+    fn present_message(
+        &mut self,
+        written: Arc<Schema>,
+        own_id: PartSchemaId,
+        bytes: &[u8],
+    ) -> Result<Arc<Schema>, CodecError> {
+        if let Some([_, known]) = self.renamed.iter().find(|[own, _]| Arc::ptr_eq(own, &written)) {
+            return Ok(known.clone());
+        }
+        let mut payload = bytes;
+        read_message_path(&mut payload).map_err(bad)?;
+        let empty = match self.schemas.of_record(&self.topic, own_id) {
+            Ok(file) => {
+                self.layout.encoding.reading_format()?.reader(file)?.decode(&bytes[..bytes.len() - payload.len()]).ok()
+            }
+            Err(CodecError::Bad(_)) => None,
+            Err(outage @ CodecError::Unavailable(_)) => return Err(outage),
+        };
+        let present = empty.and_then(|it| it.schema).filter(|present| present.name == written.name);
+        let renamed =
+            present.map_or(written.clone(), |present| renamed_by_numbers(&written, &present, &self.hidden).into());
+        self.renamed.truncate(SCHEMAS_MAX);
+        self.renamed.insert(0, [written, renamed.clone()]);
+        Ok(renamed)
+    }
+
     fn read_payload(&mut self, id: Option<PartSchemaId>, bytes: &[u8]) -> Result<Value, CodecError> {
         if !self.known.contains_key(&id) {
             let schema = id
@@ -164,12 +232,19 @@ impl PartReader {
             if self.known.len() == SCHEMAS_MAX {
                 self.known.clear();
             }
-            self.known.insert(id.clone(), self.layout.encoding.reading_format()?.reader(schema)?);
+            let reader = self.payload_reader(schema, id.as_ref().map(|named| named.id))?;
+            self.known.insert(id.clone(), reader);
         }
-        let Data { schema, mut value } = self.known.get_mut(&id).expect("the reader is known now").decode(bytes)?;
+        let Data { mut schema, mut value } = self.known.get_mut(&id).expect("the reader is known now").decode(bytes)?;
         let PartEncoding { format, schema_id, is_wrapped, .. } = self.layout.encoding;
         let is_other = |own: &SchemaId| id.as_ref().is_some_and(|named| named.id != *own);
-        let own_id = schema_id.map(SchemaId::Number).filter(|own| format == RecordFormat::Avro && is_other(own));
+        let own_id = schema_id.map(SchemaId::Number).filter(is_other);
+        if let (RecordFormat::Protobuf, Some(own_id), Some(named), Some(written)) = (format, own_id, &id, &schema) {
+            let mut named = named.clone();
+            named.id = own_id;
+            schema = Some(self.present_message(written.clone(), named, bytes)?);
+        }
+        let own_id = own_id.filter(|_| format == RecordFormat::Avro);
         if let Some((own_id, mut named)) = own_id.filter(|_| self.newest.get().is_none()).zip(id) {
             named.id = own_id;
             _ = self.newest.set(self.reader_schema(named)?);
@@ -200,6 +275,6 @@ impl PartReader {
     }
 }
 
-fn text(bytes: &[u8]) -> Computed<&str> {
+pub(crate) fn text(bytes: &[u8]) -> Computed<&str> {
     str::from_utf8(bytes).map(|text| text.trim_start_matches('\u{feff}')).map_err(|_| bad("it is no text in UTF-8"))
 }

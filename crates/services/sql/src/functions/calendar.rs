@@ -5,9 +5,10 @@ use super::FunctionBody::{ByZone, Strict};
 use super::call::outside_calendar;
 use super::times::{now_ms, zone};
 use crate::types::time::{self, DAY_MS, MICROS_PER_MS, micros_in};
-use crate::types::{Computed, SqlType, bad};
+use crate::types::{Computed, SqlType, bad, cast};
 use jiff::Span;
-use jiff::civil::{Date, DateTime};
+use jiff::civil::{Date, DateTime, Time};
+use jiff::fmt::strtime::BrokenDownTime;
 use jiff::tz::TimeZone;
 use ottla_connector::Value;
 
@@ -57,9 +58,9 @@ functions! {
     "DATE_TRUNC" "STRING, TIMESTAMP -> TIMESTAMP" "Returns the start of the `'second'`, `'minute'`, `'hour'`, `'day'`, `'week'`, `'month'`, `'quarter'` or `'year'`."
         "DATE_TRUNC('month', TIMESTAMP '2026-12-23T14:00')" => r#""2026-12-01T00:00:00.000""#,
         Strict(|it| it.time_result(Some(truncated(it.text(0), it.micros(1))?)));
-    "DATE_PART" "STRING, TIMESTAMP -> DOUBLE | STRING, INTERVAL -> DOUBLE | STRING, TIME -> DOUBLE"
+    "DATE_PART" "STRING, TIMESTAMP -> DOUBLE | STRING, INTERVAL -> DOUBLE | STRING, CALENDAR INTERVAL -> DOUBLE | STRING, TIME -> DOUBLE"
         "Returns such a unit, `'dow'`, `'isodow'`, `'doy'`, or the seconds for `'epoch'`. `EXTRACT(unit FROM time)` is the same."
-        "DATE_PART('hour', TIMESTAMP '2026-12-23T14:00')" => "14", Strict(|it| part(it.text(0), it.micros(1), &it.site.types[1]).map(Value::Float64));
+        "DATE_PART('hour', TIMESTAMP '2026-12-23T14:00')" => "14", Strict(|it| any_part(it).map(Value::Float64));
     "DATE_BIN" "INTERVAL, TIMESTAMP, [TIMESTAMP] -> TIMESTAMP" "Returns the start of the interval with a time, counted from 1970 or from the third argument."
         "DATE_BIN(INTERVAL '15 minutes', TIMESTAMP '2026-12-23T14:20')" => r#""2026-12-23T14:15:00.000""#, Strict(binned);
     "DATE" "TIMESTAMP -> DATE" "Returns the day of a timestamp." "DATE('2026-12-23T14:00')" => r#""2026-12-23""#,
@@ -68,9 +69,13 @@ functions! {
         Strict(|it| date_of_parts(it).map(Value::Date).ok_or_else(|| bad("there is no such date")));
     "ADD_MONTHS" "TIMESTAMP, INT -> TIMESTAMP" "Adds months. A day that the month lacks becomes its last day."
         "ADD_MONTHS(DATE '2026-01-31', 1)" => r#""2026-02-28T00:00:00.000""#, Strict(with_months);
-    "TO_TIMESTAMP" "DOUBLE -> TIMESTAMP" "Returns the timestamp of seconds since 1970." "TO_TIMESTAMP(1.5)" => r#""1970-01-01T00:00:01.500""#,
-        Strict(of_seconds);
-    "TO_CHAR" "TIMESTAMP, STRING -> STRING" "Writes a timestamp with a pattern of PostgreSQL." "TO_CHAR(DATE '2026-12-23', 'Dy, YYYY-MM')"
+    "AGE" "TIMESTAMP, [TIMESTAMP] -> CALENDAR INTERVAL" "Returns the first time minus the second in years, months and days. With one time, it is today minus that."
+        "AGE(DATE '2026-03-01', DATE '2025-01-31')" => r#""1 year 1 mon 1 day""#, Strict(age);
+    "TO_DATE" "STRING, STRING -> DATE" "Reads a date with a pattern of PostgreSQL." "TO_DATE('23 Dec 2026', 'DD Mon YYYY')" => r#""2026-12-23""#,
+        Strict(|it| cast(&parsed(it)?, &SqlType::Timestamp, &SqlType::Date));
+    "TO_TIMESTAMP" "DOUBLE -> TIMESTAMP | STRING, STRING -> TIMESTAMP" "Returns the timestamp of seconds since 1970, or of a text with such a pattern." "TO_TIMESTAMP(1.5)" => r#""1970-01-01T00:00:01.500""#,
+        Strict(|it| if it.is_null(1) { of_seconds(it) } else { parsed(it) });
+    "TO_CHAR" "TIMESTAMP, STRING -> STRING" "Writes a timestamp with such a pattern." "TO_CHAR(DATE '2026-12-23', 'Dy, YYYY-MM')"
         => r#""Wed, 2026-12""#, Strict(|it| formatted(it.micros(0), it.text(1)).map(Value::String));
     "TIMEZONE" "STRING, TIMESTAMP -> TIMESTAMP" "Is `time AT TIME ZONE zone`: `FROM_TIME_ZONE` for a local timestamp, and otherwise `AT_TIME_ZONE`."
         "TIMEZONE('-05:00', TIMESTAMPTZ '2026-12-23T12:00Z')" => r#""2026-12-23T07:00:00.000""#, ByZone;
@@ -87,6 +92,7 @@ pub(super) fn check_literal(function: &str, at: usize, text: &str) -> Computed<(
         ("DATE_TRUNC", 0) => truncated(text, 0).map(drop),
         ("DATE_PART", 0) => part(text, 0, &SqlType::Timestamp).map(drop),
         ("TO_CHAR", 1) => formatted(0, text).map(drop),
+        ("TO_DATE" | "TO_TIMESTAMP", 1) => reading_format(text).map(drop),
         _ => Ok(()),
     }
 }
@@ -139,6 +145,35 @@ fn truncated(unit: &str, micros: i128) -> Computed<i128> {
     instant(Date::new(date.year(), month, 1).map_err(|_| outside_calendar())?.into())
 }
 
+/// For `epoch`, a year has 365.25 days and a month has 30, as in PostgreSQL.
+fn any_part(arguments: &Arguments<'_>) -> Computed<f64> {
+    let (months, rest) = time::interval_parts(arguments.value(1));
+    let of = &arguments.site.types[1];
+    match singular(arguments.text(0)).as_str() {
+        _ if of.is_temporal() => part(arguments.text(0), rest, of),
+        "year" => Ok((months / 12) as f64),
+        "month" => Ok((months % 12) as f64),
+        "epoch" => part("epoch", i128::from(months / 12 * 8766 + months % 12 * 720) * HOUR + rest, of),
+        unit => part(unit, rest, of),
+    }
+}
+
+/// Days are borrowed from the month of the earlier time, as in PostgreSQL.
+fn age(arguments: &Arguments<'_>) -> Computed<Value> {
+    let [first, second] = [arguments.micros(0), arguments.micros(1)];
+    let [earlier, later] = [first.min(second), first.max(second)];
+    let [start, end] = [in_utc(earlier)?.date(), in_utc(later)?.date()];
+    let mut months = i32::from(end.year() - start.year()) * 12 + i32::from(end.month() - start.month());
+    let mut rest = i128::from(end.day() - start.day()) * DAY + later.rem_euclid(DAY) - earlier.rem_euclid(DAY);
+    if rest < 0 {
+        months -= 1;
+        rest += i128::from(start.days_in_month()) * DAY;
+    }
+    let sign = if first < second { -1 } else { 1 };
+    let rest = time::of_micros(rest * i128::from(sign), &SqlType::Interval).ok_or_else(outside_calendar)?;
+    Ok(Value::Struct(vec![Value::Int32(months * sign), rest]))
+}
+
 fn part(unit: &str, micros: i128, of: &SqlType) -> Computed<f64> {
     let is_instant = of.is_timestamp();
     let of_day = if is_instant { micros.rem_euclid(DAY) } else { micros % DAY };
@@ -186,7 +221,7 @@ fn with_months(arguments: &Arguments<'_>) -> Computed<Value> {
     arguments.time_result(months_later(arguments.micros(0), arguments.integer(1)))
 }
 
-fn months_later(micros: i128, months: i64) -> Option<i128> {
+pub(super) fn months_later(micros: i128, months: i64) -> Option<i128> {
     instant(in_utc(micros).ok()?.checked_add(Span::new().try_months(months).ok()?).ok()?).ok()
 }
 
@@ -196,30 +231,69 @@ fn of_seconds(arguments: &Arguments<'_>) -> Computed<Value> {
     in_utc(i128::from(ms) * MICROS_PER_MS).map(|_| Value::Timestamp(ms))
 }
 
-fn formatted(micros: i128, pattern: &str) -> Computed<String> {
-    let time = in_utc(micros)?;
-    let mut text = String::new();
-    let mut rest = pattern;
+/// A part of a pattern of PostgreSQL.
+enum PatternPart<'a> {
+    /// With its format for `strftime`.
+    Field(&'static str, &'static str),
+    Text(&'a str),
+}
+
+/// `fits` returns whether the rest of the pattern begins with the name of a field.
+fn pattern_parts(mut rest: &str, fits: fn(&str, &str) -> bool) -> Computed<Vec<PatternPart<'_>>> {
+    let mut parts = Vec::new();
     while let Some(first) = rest.chars().next() {
-        // The case of a name says how it is written, and that of a number means nothing.
-        let fits = |name: &str| {
-            rest.starts_with(name)
-                || name == name.to_uppercase() && name != "AM" && rest.starts_with(&name.to_lowercase())
-        };
-        if let Some((name, format)) = PATTERNS.iter().find(|(name, _)| fits(name)) {
-            let width = if ["Month", "Day"].contains(name) { "September".len() } else { 0 };
-            text += &format!("{:width$}", time.strftime(format).to_string());
-            rest = &rest[name.len()..];
+        let (part, behind) = if let Some((name, format)) = PATTERNS.iter().find(|(name, _)| fits(rest, name)) {
+            (PatternPart::Field(name, format), &rest[name.len()..])
         } else if let Some((quoted, behind)) = rest.strip_prefix('"').and_then(|rest| rest.split_once('"')) {
-            text += quoted;
-            rest = behind;
+            (PatternPart::Text(quoted), behind)
         } else if first.is_ascii_alphabetic() {
             let known = PATTERNS.map(|(name, _)| name).join(", ");
             return Err(bad(format!("the pattern has other letters than {known}; put a text in double quotes")));
         } else {
-            text.push(first);
-            rest = &rest[first.len_utf8()..];
-        }
+            (PatternPart::Text(&rest[..first.len_utf8()]), &rest[first.len_utf8()..])
+        };
+        parts.push(part);
+        rest = behind;
     }
-    Ok(text)
+    Ok(parts)
+}
+
+fn formatted(micros: i128, pattern: &str) -> Computed<String> {
+    let time = in_utc(micros)?;
+    // The case of a name says how it is written, and that of a number means nothing.
+    let fits = |rest: &str, name: &str| {
+        rest.starts_with(name) || name == name.to_uppercase() && name != "AM" && rest.starts_with(&name.to_lowercase())
+    };
+    let text = |part| match part {
+        PatternPart::Field("Month" | "Day", format) => format!("{:9}", time.strftime(format).to_string()),
+        PatternPart::Field(_, format) => time.strftime(format).to_string(),
+        PatternPart::Text(text) => text.to_owned(),
+    };
+    Ok(pattern_parts(pattern, fits)?.into_iter().map(text).collect())
+}
+
+/// Returns the format for `strptime`.
+fn reading_format(pattern: &str) -> Computed<String> {
+    let fits = |rest: &str, name: &str| rest.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
+    let format = |part| match part {
+        PatternPart::Field(name @ ("IYYY" | "IW"), _) => Err(bad(format!("{name} can only be written"))),
+        PatternPart::Field("MS" | "US", _) => Ok("%f".to_owned()),
+        PatternPart::Field(_, format) => Ok(format.to_owned()),
+        PatternPart::Text(text) => Ok(text.replace('%', "%%")),
+    };
+    pattern_parts(pattern, fits)?.into_iter().map(format).collect()
+}
+
+/// As in PostgreSQL, a field that the pattern lacks has its first value, and text behind the pattern is ignored.
+fn parsed(arguments: &Arguments<'_>) -> Computed<Value> {
+    let format = arguments.compiled(1, reading_format)?;
+    let time = || {
+        let (fields, _) = BrokenDownTime::parse_prefix(&**format, arguments.text(0).trim_start()).ok()?;
+        let date =
+            Date::new(fields.year().unwrap_or(1), fields.month().unwrap_or(1), fields.day().unwrap_or(1)).ok()?;
+        let date = fields.day_of_year().map_or(Ok(date), |day| date.with().day_of_year(day).build()).ok()?;
+        let clock = fields.hour().map_or(Ok(Time::midnight()), |_| fields.to_time()).ok()?;
+        time::instant_in(date.to_datetime(clock), &TimeZone::UTC)
+    };
+    time().map(Value::Timestamp).ok_or_else(|| bad("the text does not fit the pattern"))
 }

@@ -1,7 +1,8 @@
 //! Functions of nulls, arrays and maps, and those that make several rows of one.
 
 use super::FunctionBody::{Lambdas, Lenient, Rows, Strict};
-use super::call::{count, limited, string};
+use super::calendar::months_later;
+use super::call::{count, limited, outside_calendar, string};
 use super::{Arguments, LambdaUse};
 use crate::types::{Computed, SqlType, bad, compare, is_same, time};
 use ottla_connector::Value;
@@ -70,7 +71,7 @@ functions! {
     "GENERATE_SERIES" "INT, INT, [INT] -> ARRAY<INT> | BIGINT, BIGINT, [INT] -> ARRAY<BIGINT>"
         "Returns the numbers from the first to the second, in steps of 1 or of the third." "GENERATE_SERIES(1, 7, 3)" => "[1,4,7]",
         Strict(series_in_any_direction);
-    "SERIES" "TIMESTAMP, TIMESTAMP, INTERVAL -> ARRAY<TIMESTAMP> | INT, INT, [INT] -> ARRAY<INT> | BIGINT, BIGINT, [BIGINT] -> ARRAY<BIGINT>"
+    "SERIES" "TIMESTAMP, TIMESTAMP, INTERVAL -> ARRAY<TIMESTAMP> | TIMESTAMP, TIMESTAMP, CALENDAR INTERVAL -> ARRAY<TIMESTAMP> | INT, INT, [INT] -> ARRAY<INT> | BIGINT, BIGINT, [BIGINT] -> ARRAY<BIGINT>"
         "Is `GENERATE_SERIES` in `FROM`. It also takes times, and is empty if the step leads away from the second argument." "SERIES(3, 1)" => "[]",
         Strict(|it| if it.site.types[0].is_timestamp() { time_series(it) } else { series(it, it.integer_or(2, 1)) });
     "MAP_KEYS" "MAP<K, V> -> ARRAY<K>" "Returns the keys." "MAP_KEYS(MAP('a' := 1))" => r#"["a"]"#,
@@ -200,25 +201,34 @@ fn series_in_any_direction(arguments: &Arguments<'_>) -> Computed<Value> {
     series(arguments, step)
 }
 
-/// Returns the number of steps that do not pass the end, with the start as the first.
-fn series_length(distance: i128, step: i128) -> Computed<usize> {
-    match step {
-        0 => Err(bad("the step is 0")),
-        _ if distance * step.signum() < 0 => Ok(0),
-        _ => limited(usize::try_from(distance / step + 1).unwrap_or(usize::MAX)),
-    }
-}
-
+/// As in PostgreSQL, each step starts at the last time, so a series of months stays at a day to which it was cut.
 fn time_series(arguments: &Arguments<'_>) -> Computed<Value> {
-    let [first, last, step] = [0, 1, 2].map(|at| arguments.micros(at));
     let SqlType::Array(of) = &arguments.site.result else { return Ok(Value::Null) };
-    let times = (0..series_length(last - first, step)?).filter_map(|at| time::of_micros(first + step * at as i128, of));
-    Ok(Value::Array(times.collect()))
+    let (months, rest) = time::interval_parts(arguments.value(2));
+    let step = |time| if months == 0 { Some(time + rest) } else { Some(months_later(time, months)? + rest) };
+    let [first, last] = [arguments.micros(0), arguments.micros(1)];
+    let direction = step(first).map_or(i128::from(months), |second| second - first).signum();
+    if direction == 0 {
+        return Err(bad("the step is 0"));
+    }
+    let mut times = Vec::new();
+    for time in std::iter::successors(Some(first), |time| step(*time)).take_while(|time| (last - time) * direction >= 0)
+    {
+        limited(times.len() + 1)?;
+        times.push(time::of_micros(time, of).ok_or_else(outside_calendar)?);
+    }
+    Ok(Value::Array(times))
 }
 
 fn series(arguments: &Arguments<'_>, step: i64) -> Computed<Value> {
     let [first, last, step] = [arguments.integer(0), arguments.integer(1), step].map(i128::from);
-    let length = series_length(last - first, step)?;
+    if step == 0 {
+        return Err(bad("the step is 0"));
+    }
+    if (last - first) * step.signum() < 0 {
+        return Ok(Value::Array(Vec::new()));
+    }
+    let length = limited(usize::try_from((last - first) / step + 1).unwrap_or(usize::MAX))?;
     let number = |at: usize| match arguments.value(0) {
         Value::Int32(_) => Value::Int32((first + step * at as i128) as i32),
         _ => Value::Int64((first + step * at as i128) as i64),

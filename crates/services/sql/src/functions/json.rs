@@ -1,7 +1,7 @@
 //! Functions of texts that hold JSON. Parts are cut out of the text, so numbers keep their digits.
 
 use super::Arguments;
-use super::FunctionBody::{Lenient, Strict};
+use super::FunctionBody::{Lenient, Rows, Strict};
 use super::call::{count, string, strings};
 use super::collections::map_of;
 use crate::types::{Computed, SqlType, bad, is_same};
@@ -18,7 +18,7 @@ functions! {
         r#"JSON_EXTRACT_PATH('{"a": ["x"]}', 'a', '0')"# => r#""\"x\"""#, Strict(|it| Ok(at_steps(it)?.map_or(Value::Null, string)));
     "JSON_EXTRACT_PATH_TEXT" "STRING, STRING... -> STRING" "Like `JSON_EXTRACT_PATH`, with a string as its text and JSON's null as `NULL`, as the operator `->>` does."
         r#"JSON_EXTRACT_PATH_TEXT('{"a": "x"}', 'a')"# => r#""x""#,
-        Strict(|it| Ok(at_steps(it)?.filter(|json| *json != "null").map_or(Value::Null, as_text)));
+        Strict(|it| Ok(at_steps(it)?.map_or(Value::Null, text_or_null)));
     "IS_JSON_STRING" "STRING -> BOOLEAN" "Returns whether a text is JSON." "IS_JSON_STRING('[1')" => "false",
         Lenient(|it| Ok(Value::Boolean(checked(it.text(0)).is_ok())));
     "TO_JSON_STRING" "ANY -> JSON" "Returns any value as JSON." "TO_JSON_STRING(ARRAY[1, 2])" => r#""[1,2]""#,
@@ -37,6 +37,16 @@ functions! {
         Strict(|it| Ok(members(checked(it.text(0))?).map_or(Value::Null, |all| strings(all.into_iter().map(|(name, _)| name)))));
     "JSON_RECORDS" "STRING -> MAP<STRING, STRING>" "Returns the members of an object, with values as `EXTRACTJSONFIELD` returns them."
         r#"JSON_RECORDS('{"a": 1}')"# => r#"{"a":"1"}"#, Strict(records);
+    "JSON_ARRAY_ELEMENTS" "STRING -> JSON" "Makes a row for each item of an array. It and the next four functions also stand in `FROM`."
+        "JSON_ARRAY_ELEMENTS('[1, 2]')" => r#""1", "2""#, Rows(|it| item_rows(it, |json| string(json)));
+    "JSON_ARRAY_ELEMENTS_TEXT" "STRING -> STRING" "Is the same with texts, as `->>` returns them."
+        r#"JSON_ARRAY_ELEMENTS_TEXT('["a", null]')"# => r#""a", null"#, Rows(|it| item_rows(it, text_or_null));
+    "JSON_EACH" "STRING -> STRUCT<key STRING, value JSON>" "Makes a row for each member of an object."
+        r#"JSON_EACH('{"a":1}')"# => r#"{"key":"a","value":"1"}"#, Rows(|it| member_rows(it, |name, json| Value::Struct(vec![name, string(json)])));
+    "JSON_EACH_TEXT" "STRING -> STRUCT<key STRING, value STRING>" "Is the same with texts."
+        r#"JSON_EACH_TEXT('{"a":"x"}')"# => r#"{"key":"a","value":"x"}"#, Rows(|it| member_rows(it, |name, json| Value::Struct(vec![name, text_or_null(json)])));
+    "JSON_OBJECT_KEYS" "STRING -> STRING" "Makes a row for each name." r#"JSON_OBJECT_KEYS('{"a":1}')"# => r#""a""#,
+        Rows(|it| member_rows(it, |name, _| name));
     "JSON_CONCAT" "STRING... -> JSON" "Merges objects, of which the later ones win. Other JSON is joined into one array."
         "JSON_CONCAT('[1]', '2')" => r#""[1,2]""#, Strict(concatenated);
 }
@@ -76,6 +86,22 @@ fn checked(text: &str) -> Computed<&str> {
 
 fn as_text(json: &str) -> Value {
     string(serde_json::from_str(json).unwrap_or_else(|_| compact(json)))
+}
+
+fn text_or_null(json: &str) -> Value {
+    if json == "null" { Value::Null } else { as_text(json) }
+}
+
+fn item_rows(arguments: &Arguments<'_>, row: fn(&str) -> Value) -> Computed<Value> {
+    let Some(json) = arguments.value(0).as_str() else { return Ok(Value::Null) };
+    let all = items(json.trim()).ok_or_else(|| bad("the text is no JSON array"))?;
+    Ok(Value::Array(all.into_iter().map(row).collect()))
+}
+
+fn member_rows(arguments: &Arguments<'_>, row: fn(Value, &str) -> Value) -> Computed<Value> {
+    let Some(json) = arguments.value(0).as_str() else { return Ok(Value::Null) };
+    let all = members(json.trim()).ok_or_else(|| bad("the text is no JSON object"))?;
+    Ok(Value::Array(all.into_iter().map(|(name, json)| row(string(name), json)).collect()))
 }
 
 /// As in ksqlDB, text behind the first value is ignored.

@@ -64,15 +64,13 @@ pub static SUBJECTS: [(&str, &[SqlFunction]); 13] = [
 ];
 
 /// Functions of ksqlDB and of other databases, each with what to do instead.
-const UNSUPPORTED: [(&str, &str); 4] = [
+const UNSUPPORTED: [(&str, &str); 2] = [
     ("STDDEV_SAMP", "ksqlDB returns the variance under this name, and STDDEV_SAMPLE returns the standard deviation"),
-    ("AGE", "subtract the timestamps"),
-    ("TO_DATE", "use PARSE_DATE, or ::date for ISO 8601"),
     ("STRFTIME", "use TO_CHAR or FORMAT_TIMESTAMP"),
 ];
 
 /// The names that PostgreSQL and DuckDB have for functions, each with its name here.
-const SYNONYMS: [(&str, &str); 26] = [
+const SYNONYMS: [(&str, &str); 31] = [
     ("LOWER", "LCASE"),
     ("UPPER", "UCASE"),
     ("LENGTH", "LEN"),
@@ -95,6 +93,11 @@ const SYNONYMS: [(&str, &str); 26] = [
     ("QUANTILE_CONT", "PERCENTILE_CONT"),
     ("QUANTILE_DISC", "PERCENTILE_DISC"),
     ("TO_JSON", "TO_JSON_STRING"),
+    ("JSONB_ARRAY_ELEMENTS", "JSON_ARRAY_ELEMENTS"),
+    ("JSONB_ARRAY_ELEMENTS_TEXT", "JSON_ARRAY_ELEMENTS_TEXT"),
+    ("JSONB_EACH", "JSON_EACH"),
+    ("JSONB_EACH_TEXT", "JSON_EACH_TEXT"),
+    ("JSONB_OBJECT_KEYS", "JSON_OBJECT_KEYS"),
     ("JSONB_ARRAY_LENGTH", "JSON_ARRAY_LENGTH"),
     ("JSONB_EXTRACT_PATH", "JSON_EXTRACT_PATH"),
     ("JSONB_EXTRACT_PATH_TEXT", "JSON_EXTRACT_PATH_TEXT"),

@@ -32,10 +32,10 @@ impl SqlFunction {
         self.signatures.starts_with("UNIT")
     }
 
-    /// Returns whether its first signature has a timestamp at a position.
-    pub(crate) fn takes_timestamp(&self, at: usize) -> bool {
-        let parameters = self.signatures.split("->").next().map(separated).unwrap_or_default();
-        parameters.get(at).is_some_and(|parameter| parameter.trim_matches(['[', ']']) == "TIMESTAMP")
+    /// Returns whether a signature has a type at a position.
+    pub(crate) fn takes(&self, at: usize, name: &str) -> bool {
+        let parameters = self.signatures.split(" | ").filter_map(|signature| signature.split("->").next());
+        parameters.map(separated).any(|all| all.get(at).is_some_and(|it| it.trim_matches(['[', ']']) == name))
     }
 
     /// Returns whether its result is JSON, whatever its arguments are.
@@ -97,7 +97,7 @@ fn bind<'a>(shape: &'a str, argument: &SqlType, variables: &mut Variables<'a>) -
         ("MAP", [key, value], SqlType::Map(keys, values)) => {
             bind(key, keys, variables).and(bind(value, values, variables))
         }
-        ("INTERVAL", _, SqlType::Interval) => Some(()),
+        ("INTERVAL", _, SqlType::Interval) | ("CALENDAR INTERVAL", _, SqlType::CalendarInterval) => Some(()),
         ("N", ..) if !argument.is_number() => None,
         ("C", ..) if argument.is_nested() => None,
         ("TIMESTAMP", ..) if !argument.is_timestamp() => (*argument == SqlType::Date).then_some(()),
@@ -117,6 +117,7 @@ fn substitute(shape: &str, variables: &Variables<'_>) -> SqlType {
     match (name, &parts[..]) {
         ("UNIT", _) => SqlType::BigInt,
         ("INTERVAL", _) => SqlType::Interval,
+        ("CALENDAR INTERVAL", _) => SqlType::CalendarInterval,
         ("JSON", _) => SqlType::Json { has_times: false },
         ("TIMESTAMPTZ", _) => SqlType::Instant,
         ("LOCAL TIMESTAMP", _) => SqlType::LocalTimestamp,

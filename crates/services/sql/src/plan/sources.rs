@@ -57,6 +57,7 @@ impl PlannedSource {
     pub(crate) fn add(scope: &mut ColumnScope, name: &SourceName, relation: Relation) -> Checked<PlannedSource> {
         let own = name.alias.as_ref().map_or_else(|| last_segment(&relation.name), |alias| alias.name());
         let source = Some(scope.add_source(own, name.name.span)?);
+        scope.declared.extend(source.filter(|_| !relation.is_undeclared()));
         let first = scope.columns.len();
         let mut fields = Vec::new();
         for (name, of, field) in all_fields(&relation) {

@@ -4,7 +4,7 @@ use super::by_key::KeyRead;
 use super::topics::{ClusterTopics, unreadable};
 use crate::bare::{ColumnTimes, FetchedRecord};
 use crate::error::Checked;
-use crate::finite::{Flow, ReadEvent, RecordBounds, SelectedKey, TopicRecords};
+use crate::finite::{EarlyEnd, Flow, ReadEvent, RecordBounds, SelectedKey, TopicRecords};
 use ottla_client::Record;
 use ottla_client::admin::TopicDescription;
 use ottla_search::ordered::{Merge, Step};
@@ -70,6 +70,15 @@ impl<'a> ClusterRecords<'a> {
         Ok(Cursor(all))
     }
 
+    /// Only a read of all records shows that an inferred column has no fractions.
+    fn warn_of_divisions(&self, topics: &[&str]) -> impl Iterator<Item = String> + use<> {
+        let unchecked =
+            Vec::from_iter(self.topics.samples.borrow_mut().divided.extract_if(.., |it| topics.contains(&&**it)));
+        unchecked.into_iter().map(|topic| format!(
+            "The query has read only a part of {topic}. A field that has no fraction there counts as an integer, so / drops its remainder. To keep it, divide by a number with a point."
+        ))
+    }
+
     /// A stored query nearly always has an open transaction. Only one that is still open a moment later is worth a warning.
     fn is_held_back(&self, topic: &TopicDescription, spans: &ottla_search::Spans) -> Checked<bool> {
         const LOOKS_MAX: usize = 10;
@@ -116,7 +125,11 @@ impl TopicRecords for ClusterRecords<'_> {
             Some(read) => read.run(&self.topics.client, &mut take_step),
             None => Merge::new(&self.topics.client, &offsets, true).ordered_by(&time_of).run(&mut take_step),
         };
-        ended.map_err(crate::error::SqlError::from)?.break_value().map_or(Ok(()), Err)
+        let flow = ended.map_err(crate::error::SqlError::from)?.break_value().map_or(Ok(()), Err);
+        if matches!(flow, Err(EarlyEnd::Enough)) || flow.is_ok() && *bounds != RecordBounds::default() {
+            self.warn_of_divisions(topics).try_for_each(|warning| take(ReadEvent::Warning(warning)))?;
+        }
+        flow
     }
 }
 

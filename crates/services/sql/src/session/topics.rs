@@ -27,10 +27,7 @@ pub(super) struct ClusterTopics {
     pub(super) schemas: Arc<dyn SchemaStore>,
     /// Returns whether the console hides a part of a topic's records.
     pub(super) masks: Option<crate::topology::ColumnMasks>,
-    /// The text of the present statement. The fields that it names are worth a search for their types.
-    pub(super) statement: RefCell<String>,
-    /// The topics of the present statement that have no value from which columns could be inferred.
-    pub(super) unsampled: RefCell<Vec<String>>,
+    pub(super) samples: RefCell<super::samples::StatementSamples>,
     /// Whether the login of the present statement may not read the catalog.
     pub(super) is_catalog_hidden: Cell<bool>,
     pub(super) stop: Option<crate::budget::StopCheck>,

@@ -90,6 +90,15 @@ pub fn is_complete(text: &str) -> bool {
     }
 }
 
+/// Returns whether a text has a division by anything but a number with a point.
+pub(crate) fn may_divide_integers(text: &str) -> bool {
+    let mut tokens = Tokenizer::new(text);
+    let kinds = std::iter::from_fn(|| tokens.next_token().ok().map(|it| it.kind).filter(|it| *it != TokenKind::End));
+    Vec::from_iter(kinds).windows(2).any(|pair| {
+        pair[0] == TokenKind::Symbol("/") && !matches!(pair[1], TokenKind::Number(digits) if digits.contains('.'))
+    })
+}
+
 /// Returns a name as a statement writes it, whatever its characters are.
 pub(crate) fn quoted_name(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))

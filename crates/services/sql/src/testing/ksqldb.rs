@@ -10,7 +10,7 @@
 
 use super::bench::TestBench;
 use crate::catalog::{KeyWindow, Relation};
-use crate::formats::{PartLayout, PartWriter, RecordFormat, SchemaStore, read_json, subject};
+use crate::formats::{NameCase, PartLayout, PartWriter, RecordFormat, SchemaStore, read_json, subject};
 use crate::syntax::parse;
 use crate::types::{SqlType, as_double, is_same};
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -244,7 +244,7 @@ fn compare_records(bench: &mut TestBench, case: RawJson<'_>) -> Result<(), Strin
 fn columns_of(layout: &PartLayout, json: RawJson<'_>) -> Result<Option<Vec<Value>>, String> {
     let is_plain = matches!(layout.encoding.format, RecordFormat::Kafka) || !layout.encoding.is_wrapped;
     let of = if is_plain { layout.columns[0].1.clone() } else { SqlType::Struct(layout.columns.clone()) };
-    Ok(match read_json(&with_names_of(json, &of), &of).map_err(|why| why.to_string())? {
+    Ok(match read_json(&with_names_of(json, &of), &of, NameCase::Capitals).map_err(|why| why.to_string())? {
         Value::Null => None,
         Value::Struct(values) if !is_plain => Some(values),
         only => Some(vec![only]),

@@ -17,6 +17,8 @@ mod queries;
 mod records;
 #[cfg(test)]
 mod rewrites;
+#[cfg(test)]
+mod samples;
 mod script;
 #[cfg(test)]
 mod selects;

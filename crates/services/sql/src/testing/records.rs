@@ -11,7 +11,7 @@ use ottla_streams::{Header, RawRecord};
 const UNDECLARED: &str = "KAFKA_TOPIC='t', KEY_FORMAT='KAFKA', IMPLICIT_KEY=true";
 
 impl TestBench {
-    fn register(&self, id: i32, format: Format, text: &str) {
+    pub(super) fn register(&self, id: i32, format: Format, text: &str) {
         self.schemas.insert(
             "t-value".to_owned(),
             Some(id),
@@ -19,7 +19,7 @@ impl TestBench {
         );
     }
 
-    fn write(&mut self, key: &[u8], value: Option<&[u8]>) {
+    pub(super) fn write(&mut self, key: &[u8], value: Option<&[u8]>) {
         let headers = [Header { name: "trace".to_owned(), value: Some("abc".into()) }].into_iter().collect();
         let [key, value] = [Some(key), value].map(|bytes| bytes.map(Bytes::copy_from_slice));
         self.produce(RawRecord { topic: "t".into(), partition: 0, offset: 0, timestamp: 0, key, value, headers })
@@ -73,6 +73,10 @@ fn microseconds_are_a_timestamp_unless_a_column_asks_for_their_number() {
 
     assert_eq!(bench.shown("SELECT * FROM t"), "1970-01-01T00:00:02.000, 1970-01-01T00:00:03.000");
     assert_eq!(bench.shown("SELECT * FROM raw"), "2000000, 3000001");
+    assert_eq!(
+        bench.surveyed("SELECT MAX(seen) - MIN(seen), MAX(seen) FROM \"t\""),
+        "00:00:01.000001|1970-01-01T00:00:03.000001"
+    );
 }
 
 #[test]
@@ -90,16 +94,11 @@ fn largest_unsigned_number_is_not_negative() {
 fn envelope_of_connect_gives_its_payload_the_types_of_its_schema() {
     let total = r#"{"field": "total", "type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2"}}"#;
     let record = format!(r#"{{"schema": {{"type": "struct", "fields": [{total}]}}, "payload": {{"total": "Yak="}}}}"#);
-    let columns = crate::formats::columns_of_envelopes(&[record.as_bytes()]).unwrap();
     let mut bench = TestBench::default();
-    bench.run_all(&format!(
-        "CREATE STREAM t (total {}) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='CONNECT_JSON')",
-        columns[0].1
-    ));
 
     bench.write(b"k", Some(record.as_bytes()));
 
-    assert_eq!(bench.shown("SELECT total, payload->total + 1 FROM t"), "250.01|251.01");
+    assert_eq!(bench.surveyed("SELECT total, payload->total + 1 FROM t"), "250.01|251.01");
 }
 
 #[test]
@@ -243,11 +242,12 @@ fn text_among_keys_that_are_numbers_is_reported() {
 }
 
 #[test]
-fn fraction_widens_an_inferred_integer_until_the_first_row_is_shown() {
+fn fraction_widens_an_inferred_integer_unless_that_changes_rows_that_were_shown() {
     let bench = plain_json("`n` BIGINT", &[r#"{"n": 1}"#, r#"{"n": 1.5}"#]);
 
     assert_eq!(bench.shown("SELECT SUM(n) FROM t"), "2.5");
-    assert!(bench.shown("SELECT n FROM t").starts_with("the record at offset 1 of t-0 fails"));
+    assert_eq!(bench.shown("SELECT n FROM t"), "1, 1.5");
+    assert!(bench.shown("SELECT n / 2 FROM t").starts_with("a field that was taken for an integer"));
 }
 
 #[test]

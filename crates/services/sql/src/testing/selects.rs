@@ -3,6 +3,7 @@
 use super::bench::{TestBench, TestTopics};
 use crate::bare::{ColumnTimes, ResultColumn, ResultSink};
 use crate::budget::QueryBudget;
+use crate::define::Definer;
 use crate::error::Checked;
 use crate::finite::{FinitePlanner, FiniteRun, Flow, ReadEvent, RecordBounds, TopicRecords};
 use crate::settings::{ERRORS_AS_NULL, MEMORY, TOLERANCE};
@@ -98,12 +99,22 @@ impl TestBench {
         text: &str,
         budget: QueryBudget,
     ) -> Checked<CollectedRows> {
+        self.select_by(self.definer(), records, text, budget)
+    }
+
+    pub(super) fn select_by(
+        &self,
+        definer: Definer<'_>,
+        records: &dyn TopicRecords,
+        text: &str,
+        budget: QueryBudget,
+    ) -> Checked<CollectedRows> {
         let StatementTree::Select(select) = &parse(text)?[0].tree else { panic!("{text} is no SELECT") };
         let is_lenient = self.settings.is(&ERRORS_AS_NULL, "true");
         let surroundings = Surroundings { schemas: self.schemas.clone(), masks: None, is_lenient };
         let run =
             FiniteRun { records, surroundings, budget: budget.into(), skips: self.settings.is(&TOLERANCE, "all") };
         let mut out = CollectedRows::default();
-        run.select(&FinitePlanner::new(self.definer(), NOW_MS), select, &mut out).map(|()| out)
+        run.select(&FinitePlanner::new(definer, NOW_MS), select, &mut out).map(|()| out)
     }
 }

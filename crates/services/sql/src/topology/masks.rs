@@ -58,6 +58,10 @@ impl MaskedReader {
         self.reader.is_none()
     }
 
+    pub(super) fn was_usual(&self) -> bool {
+        self.reader.as_ref().is_some_and(PartReader::was_usual)
+    }
+
     /// Like [`PartReader::read`].
     pub(super) fn read(&mut self, bytes: &[u8], headers: SchemaHeaders<'_>) -> Result<Option<Vec<Value>>, CodecError> {
         let mut values = self.reader.as_mut().map_or(Ok(Some(Vec::new())), |reader| reader.read(bytes, headers))?;

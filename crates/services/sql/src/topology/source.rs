@@ -3,14 +3,13 @@
 use super::masks::MaskedReader;
 use super::row::SqlRow;
 use crate::catalog::{KeyWindow, Relation};
-use crate::formats::{CodecError, SchemaHeaders, SchemaStore, id_header};
+use crate::formats::{CodecError, SchemaHeaders, SchemaStore};
 use crate::functions::{TimePattern, map_of};
 use crate::plan::{PlannedSource, SourceField};
 use crate::types::{Computed, bad};
 use jiff::tz::TimeZone;
 use ottla_client::data::Part;
 use ottla_connector::Value;
-use ottla_schema::client::origin_header;
 use ottla_search::display::{MASKED, Mask};
 use ottla_streams::{Headers, Record};
 use std::ops::Deref;
@@ -80,11 +79,8 @@ impl RecordReader {
         &mut self,
         record: Record<'_, Option<B>, Option<B>>,
     ) -> Result<SourceRow, CodecError> {
-        let origin = origin_header(record.headers.iter().map(|it| (it.name.as_bytes(), it.value.as_deref())));
-        let headers = |part| SchemaHeaders {
-            prefix: record.headers.last(id_header(part)).and_then(|header| header.value.as_deref()),
-            origin: origin.and_then(|(_, topic)| topic),
-        };
+        let headers =
+            |part| SchemaHeaders::of(record.headers.iter().map(|it| (it.name.as_bytes(), it.value.as_deref())), part);
         let raw_key = record.key.as_deref();
         let key = match raw_key.filter(|_| self.source.needs_key) {
             Some(bytes) => self.read_key(bytes, headers(Part::Key)).map_err(|error| unreadable(Part::Key, error))?,
@@ -120,6 +116,11 @@ impl RecordReader {
             SourceField::Key(_) | SourceField::WindowBound(_) => self.source.field_of_key(field, &key),
         };
         Ok(SourceRow { row: SqlRow::Values(self.source.fields.iter().map(field).collect()), key, timestamp })
+    }
+
+    /// Returns true only if the last value was plain JSON that its inferred columns show as it is.
+    pub(crate) fn was_usual(&self) -> bool {
+        self.values.was_usual()
     }
 
     fn read_key(&mut self, mut bytes: &[u8], headers: SchemaHeaders<'_>) -> Result<SqlRow, CodecError> {

@@ -43,6 +43,12 @@ pub(crate) fn cast(value: &Value, from: &SqlType, to: &SqlType) -> Computed<Valu
             };
             Value::Struct(to.iter().map(field).collect::<Computed<_>>()?)
         }
+        // As in PostgreSQL's comparisons, a month has 30 days.
+        (_, SqlType::CalendarInterval, _) => {
+            let (months, rest) = time::interval_parts(value);
+            let micros = i128::from(months) * i128::from(30 * time::DAY_MS) * time::MICROS_PER_MS + rest;
+            time::of_micros(micros, to).ok_or_else(|| bad("the interval is too long"))?
+        }
         (Value::Decimal(_), _, SqlType::Interval) => with_micros(value, to)?,
         _ if to.is_timestamp() => with_micros(value, to)?,
         (Value::Boolean(flag), ..) => number_as(&Value::Int32((*flag).into()), to)?,
@@ -74,7 +80,12 @@ pub(crate) fn parse_as(text: &str, to: &SqlType) -> Computed<Value> {
             time::parse_micros(trimmed).and_then(|micros| time::of_micros(micros, to))
         }
         SqlType::Interval => read_interval(trimmed).filter(|(months, _)| *months == 0).map(|(_, ms)| Value::Int64(ms)),
-        SqlType::Null | SqlType::Bytes | SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_) => None,
+        SqlType::Null
+        | SqlType::CalendarInterval
+        | SqlType::Bytes
+        | SqlType::Array(_)
+        | SqlType::Map(..)
+        | SqlType::Struct(_) => None,
     };
     parsed.ok_or_else(|| bad(format!("the text is no {to}")))
 }

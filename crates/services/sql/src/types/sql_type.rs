@@ -89,6 +89,8 @@ pub enum SqlType {
     LocalTimestamp,
     /// A length of time, whose value is its ms as a `BIGINT`. No topic holds it.
     Interval,
+    /// An interval with months, which have no fixed length. Its value is a struct of the months and an [`SqlType::Interval`].
+    CalendarInterval,
     Array(Box<SqlType>),
     Map(Box<SqlType>, Box<SqlType>),
     Struct(Vec<(String, SqlType)>),
@@ -167,6 +169,7 @@ impl SqlType {
         self.with_leaves(&|leaf| match leaf {
             _ if leaf.is_text() => SqlType::String,
             _ if leaf.is_timestamp() => SqlType::Timestamp,
+            SqlType::CalendarInterval => SqlType::Interval,
             other => other.clone(),
         })
     }
@@ -365,7 +368,7 @@ impl fmt::Display for SqlType {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             SqlType::Decimal { precision, scale } => write!(f, "DECIMAL({precision}, {scale})"),
-            SqlType::Interval => f.write_str("INTERVAL"),
+            SqlType::Interval | SqlType::CalendarInterval => f.write_str("INTERVAL"),
             SqlType::Array(items) => write!(f, "ARRAY<{items}>"),
             SqlType::Map(keys, values) => write!(f, "MAP<{keys}, {values}>"),
             SqlType::Struct(fields) => {

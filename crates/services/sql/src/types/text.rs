@@ -16,6 +16,7 @@ impl SqlType {
             (Value::Decimal(number), _) => decimal::plain_text(number),
             (Value::Bytes(bytes), _) => BASE64_STANDARD.encode(bytes),
             (Value::Int64(ms), SqlType::Interval) => time::interval_text(*ms),
+            (Value::Struct(_), SqlType::CalendarInterval) => time::calendar_interval_text(value),
             (Value::Date(days), _) => time::date_text(*days),
             (Value::Time(ms), _) => time::time_text(*ms),
             (Value::Timestamp(ms), _) => time::timestamp_text(*ms),

@@ -41,6 +41,16 @@ pub(crate) fn of_micros(micros: i128, of: &SqlType) -> Option<Value> {
     })
 }
 
+/// Returns the months and the further microseconds of any interval.
+pub(crate) fn interval_parts(value: &Value) -> (i64, i128) {
+    match value {
+        Value::Struct(parts) if let [months, rest] = &parts[..] => {
+            (months.as_i64().unwrap_or(0), micros(rest).unwrap_or(0))
+        }
+        fixed => (0, micros(fixed).unwrap_or(0)),
+    }
+}
+
 /// Returns the time on the clocks of a zone.
 pub(crate) fn on_clocks(micros: i128, zone: &TimeZone) -> Option<DateTime> {
     Some(zone.to_datetime(Timestamp::from_microsecond(micros.try_into().ok()?).ok()?))
@@ -153,6 +163,15 @@ pub(crate) fn interval_text(ms: i64) -> String {
         (days, 0) => format!("{days} day{}", if days == 1 { "" } else { "s" }),
         (days, _) => format!("{days} day{} {sign}{clock}", if days == 1 { "" } else { "s" }),
     }
+}
+
+/// Writes an interval with months as PostgreSQL does: `1 year 2 mons 3 days`.
+pub(crate) fn calendar_interval_text(value: &Value) -> String {
+    let (months, rest) = interval_parts(value);
+    let counted = |(count, unit): (i64, &str)| format!("{count} {unit}{}", if count == 1 { "" } else { "s" });
+    let units = [(months / 12, "year"), (months % 12, "mon")].into_iter().filter(|(count, _)| *count != 0);
+    let rest = of_micros(rest, &SqlType::Interval).filter(|_| rest != 0 || months == 0);
+    Vec::from_iter(units.map(counted).chain(rest.map(|rest| SqlType::Interval.text(&rest)))).join(" ")
 }
 
 /// Returns a text in which a date or a timestamp of ISO 8601 sorts by its time, or None if the text is neither.

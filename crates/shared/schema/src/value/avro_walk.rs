@@ -18,6 +18,11 @@ pub trait Visitor: Copy {
         Some(self)
     }
 
+    /// Returns what stands for a field of this record if its content is not needed. The walk then only steps over that field.
+    fn placeholder(self, _field: usize) -> Option<Self::Value> {
+        None
+    }
+
     /// Returns the bytes that the value of a part takes beside its own size and one copy of its text.
     fn memory(self, _content: &Content<'_, Self::Value>) -> usize {
         0
@@ -79,6 +84,18 @@ pub struct Walk<'a> {
     budget: Budget,
     /// The limit that has ended the walk.
     limit: Option<String>,
+}
+
+/// Builds nothing. Its values take a byte, so the budget ends a list of countless nulls.
+#[derive(Clone, Copy)]
+struct Unused;
+
+impl Visitor for Unused {
+    type Value = u8;
+
+    fn value(self, _: Part<'_>, _: Content<'_, u8>) -> Option<u8> {
+        Some(0)
+    }
 }
 
 impl<'a> Walk<'a> {
@@ -157,9 +174,25 @@ impl<'a> Walk<'a> {
         // A wide record that contains itself must not reserve all its fields on each level.
         let mut values = Vec::with_capacity(fields.len().min(UNCOUNTED_ITEMS_MAX));
         for (at, field) in fields.iter().enumerate() {
-            values.push(self.part(field.of, visitor.inner(Step::Field { at, name: &field.name })?)?);
+            values.push(match visitor.placeholder(at) {
+                Some(placeholder) => self.skip(field.of).map(|()| placeholder)?,
+                None => self.part(field.of, visitor.inner(Step::Field { at, name: &field.name })?)?,
+            });
         }
         Some(values)
+    }
+
+    #[inline]
+    fn skip(&mut self, mut id: TypeId) -> Option<()> {
+        if let Kind::Union(branches) = &self.schema[id].kind {
+            id = *branches.get(self.cursor.count()?)?;
+        }
+        match self.schema[id].kind {
+            Kind::Null => Some(()),
+            Kind::Int | Kind::Long => self.cursor.long().map(drop),
+            Kind::Bytes | Kind::String => self.cursor.bytes().map(drop),
+            _ => self.part(id, Unused).map(drop),
+        }
     }
 
     fn blocks<T>(&mut self, mut item: impl FnMut(&mut Self, usize, bool) -> Option<T>) -> Option<Vec<T>> {

@@ -58,6 +58,9 @@ pub(super) trait Mapping: Settings + Send + 'static {
     /// Returns the schema of the data that a reader returns, or None if the data has none. `message` names one of a Protobuf file.
     fn schema(&self, reader: &mut Self::Reader, message: Option<&str>) -> Mapped<Option<Arc<Schema>>>;
 
+    /// Lets a reader return null for the fields of its data that have `true` at their position.
+    fn leave_out(_reader: &mut Self::Reader, _fields: Vec<bool>) {}
+
     /// Reads all that follows the id of the schema.
     fn decode(&self, reader: &mut Self::Reader, bytes: &[u8]) -> Mapped<Data>;
 }
@@ -68,6 +71,8 @@ pub(super) struct Budget {
     depth: usize,
     parts: usize,
     text_bytes: usize,
+    /// The addresses of the definitions that are being built.
+    open: Vec<usize>,
 }
 
 impl Budget {
@@ -86,6 +91,22 @@ impl Budget {
         self.text_bytes += texts.chain(fields).chain(parameters).sum::<usize>();
         self.depth -= 1;
         Ok(schema)
+    }
+
+    /// Like [`Budget::part`]. Returns None if the part stands within one of the same definition.
+    pub(super) fn part_once<T>(
+        &mut self,
+        definition: &T,
+        build: impl FnOnce(&mut Budget) -> Mapped<Schema>,
+    ) -> Mapped<Option<Schema>> {
+        let address = std::ptr::from_ref(definition).addr();
+        if self.open.contains(&address) {
+            return Ok(None);
+        }
+        self.open.push(address);
+        let schema = self.part(build);
+        self.open.pop();
+        schema.map(Some)
     }
 
     /// Counts memory or work that the texts of a part do not show. Returns None beyond the limit.

@@ -11,9 +11,10 @@ mod protobuf;
 mod tests;
 
 pub use avro::AvroEncoder;
-pub use exact::{EXACT_TYPES, FIELD_ALIASES, MICRO_INSTANT, NANO_INSTANT};
+pub use exact::{EXACT_TYPES, FIELD_ALIASES, MICRO_INSTANT, NANO_INSTANT, RECURSIVE_RECORD, STRING_FORMAT};
 pub use json_schema::{ANY_JSON, ONE_OF};
 pub use mapping::PRECISION;
+pub use protobuf::TAG as PROTOBUF_TAG;
 
 use super::{Class, ConverterClass};
 use crate::{Setting, Settings};

@@ -26,6 +26,9 @@ pub trait PayloadReader: Send {
     /// Returns the schema of its data, or None if the registered schema allows any value.
     fn schema(&mut self, message: Option<&str>) -> Mapped<Option<Arc<Schema>>>;
 
+    /// Allows it to return null for the fields that have `true` at their position, if that is faster.
+    fn leave_out(&mut self, fields: Vec<bool>);
+
     /// Reads all that follows the id of the schema.
     fn decode(&mut self, bytes: &[u8]) -> Mapped<Data>;
 }
@@ -69,6 +72,10 @@ impl<M: Mapping + Sync> PayloadFormat for Arc<M> {
 impl<M: Mapping + Sync> PayloadReader for PreparedSchema<M, M::Reader> {
     fn schema(&mut self, message: Option<&str>) -> Mapped<Option<Arc<Schema>>> {
         self.mapping.schema(&mut self.kept, message)
+    }
+
+    fn leave_out(&mut self, fields: Vec<bool>) {
+        M::leave_out(&mut self.kept, fields);
     }
 
     fn decode(&mut self, bytes: &[u8]) -> Mapped<Data> {

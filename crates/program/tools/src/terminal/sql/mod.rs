@@ -12,7 +12,7 @@ use super::rest::printable_lines;
 use crate::failure::{Failure, While};
 use crate::output::{self, counted};
 use interrupt::{INTERRUPTED, Interrupt};
-use ottla_sql::{SqlError, SqlSession, Statement, TestRunner, parse};
+use ottla_sql::{CsvMarks, SqlError, SqlSession, Statement, TestRunner, parse};
 use printer::{ResultPrinter, ResultStyle};
 use std::io::{IsTerminal, Read, stdin};
 use std::path::PathBuf;
@@ -33,6 +33,9 @@ pub struct Arguments {
     /// The same as --format json.
     #[arg(long, conflicts_with = "format")]
     json: bool,
+    /// In CSV, put no apostrophe before a text that a spreadsheet would run or convert.
+    #[arg(long)]
+    no_marks: bool,
     #[command(flatten)]
     endpoints: Endpoints,
     #[command(flatten)]
@@ -80,6 +83,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let mut session = servers::session(&settings)?;
     let style = if arguments.json { ResultStyle::Json } else { arguments.format };
     let mut printer = ResultPrinter::new(style, Interrupt::listen()?);
+    if arguments.no_marks {
+        printer.marks = CsvMarks::None;
+    }
     if scripts.is_empty() {
         return shell::run(&mut session, &mut printer);
     }

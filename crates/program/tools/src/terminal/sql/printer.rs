@@ -6,7 +6,7 @@ use crate::output;
 use crate::terminal::rest::printable_lines;
 use ottla_search::display::with_codes;
 use ottla_search::sheet::csv;
-use ottla_sql::{ResultColumn, ResultSink, SqlType, Value};
+use ottla_sql::{CsvMarks, ResultColumn, ResultSink, SqlType, Value};
 use std::fs::File;
 use std::io::{self, ErrorKind, IsTerminal, Write, stderr, stdout};
 use std::ops::ControlFlow;
@@ -41,6 +41,7 @@ pub(super) enum ResultStyle {
 
 pub(super) struct ResultPrinter {
     style: ResultStyle,
+    pub(super) marks: CsvMarks,
     pub(super) interrupt: Interrupt,
     result: PrintedResult,
     failure: Option<io::Error>,
@@ -68,7 +69,14 @@ struct PrintedResult {
 
 impl ResultPrinter {
     pub(super) fn new(style: ResultStyle, interrupt: Interrupt) -> ResultPrinter {
-        ResultPrinter { style, interrupt, result: PrintedResult::default(), failure: None, has_results: false }
+        ResultPrinter {
+            style,
+            marks: CsvMarks::Texts,
+            interrupt,
+            result: PrintedResult::default(),
+            failure: None,
+            has_results: false,
+        }
     }
 
     /// Ends a statement. Returns false if Ctrl-C has ended a result that would have ended by itself.
@@ -103,7 +111,8 @@ impl ResultPrinter {
             }
             ResultStyle::Csv => {
                 result.text +=
-                    &(row.map(|(column, value)| column.of.csv(value)).collect::<Vec<_>>().join(",") + "\r\n");
+                    &(row.map(|(column, value)| column.of.csv(value, self.marks)).collect::<Vec<_>>().join(",")
+                        + "\r\n");
             }
             ResultStyle::Silent => {}
         }
@@ -187,7 +196,12 @@ impl ResultSink for ResultPrinter {
                 self.result.cells.push(names.map(with_codes).collect());
             }
             ResultStyle::Csv => {
-                self.result.text = if is_first { csv::START } else { "" }.to_owned() + &csv::line(names)
+                let unmarked = |name: &str| SqlType::String.csv(&Value::String(name.to_owned()), CsvMarks::None);
+                let line = match self.marks {
+                    CsvMarks::None => Vec::from_iter(names.map(unmarked)).join(",") + "\r\n",
+                    CsvMarks::Texts | CsvMarks::All => csv::line(names),
+                };
+                self.result.text = if is_first { csv::START } else { "" }.to_owned() + &line;
             }
             ResultStyle::Json | ResultStyle::Silent => {}
         }

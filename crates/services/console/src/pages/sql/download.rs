@@ -11,7 +11,7 @@ use bytes::Bytes;
 use maud::{Markup, html};
 use ottla_net::http::{StatusCode, escape};
 use ottla_search::sheet::csv;
-use ottla_sql::{ResultColumn, ResultSink, SqlSession, Value, parse};
+use ottla_sql::{CsvMarks, ResultColumn, ResultSink, SqlSession, Value, parse};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
@@ -125,7 +125,9 @@ impl ResultFile {
         match self.format {
             // Readers skip an empty line.
             FileFormat::Csv if row == [Value::Null] => "null\r\n".to_owned(),
-            FileFormat::Csv => Vec::from_iter(cells.map(|(column, value)| column.of.csv(value))).join(",") + "\r\n",
+            FileFormat::Csv => {
+                Vec::from_iter(cells.map(|(column, value)| column.of.csv(value, CsvMarks::All))).join(",") + "\r\n"
+            }
             FileFormat::JsonLines => {
                 let members = cells.map(|(it, value)| format!("{}:{}", serde_json::json!(it.name), it.of.json(value)));
                 format!("{{{}}}\n", Vec::from_iter(members).join(","))

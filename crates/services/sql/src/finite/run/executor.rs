@@ -77,7 +77,7 @@ pub(super) struct RowExecutor<'a> {
     /// `errors.tolerance=all`.
     pub(super) skips: bool,
     pub(super) out: RefCell<&'a mut dyn ResultSink>,
-    /// Whether the sink has got the columns, so that the statement cannot begin anew.
+    /// Whether the sink has got the columns.
     pub(super) has_begun: Cell<bool>,
     pub(super) left_out: RefCell<LeftOut>,
     pub(super) rows: Cell<u64>,

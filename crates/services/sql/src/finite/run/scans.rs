@@ -1,7 +1,7 @@
 //! The operators that read topics.
 
 use super::executor::{EarlyEnd, Flow, ReadEvent, RowExecutor, RowTaker};
-use crate::bare::{BareQuery, ColumnTimes, FetchedRecord, RecordDoubts, ResultColumn, ResultSink};
+use crate::bare::{BareQuery, CheckedSchemas, ColumnTimes, FetchedRecord, ResultColumn, ResultSink};
 use crate::catalog::Relation;
 use crate::error::SqlError;
 use crate::finite::operators::{RecordBounds, TopicScan};
@@ -65,28 +65,24 @@ impl RowExecutor<'_> {
         let relation = &scan.source.relation;
         let mut reader = self.surroundings.reader(&scan.source);
         let row_bytes_max = scan.source.row_estimate();
-        let has_doubts = RecordDoubts::can_arise(&scan.source);
+        let mut checked = CheckedSchemas::default();
         self.read(&[&relation.topic], &scan.bounds, None, &mut |record| {
-            let FetchedRecord { topic, partition, offset, key, value, .. } = record;
+            let FetchedRecord { topic, partition, offset, value, .. } = record;
             self.budget.admit(row_bytes_max(*value))?;
             let read = reader.read(record);
-            if has_doubts || read.as_ref().is_ok_and(|it| it.row.values().iter().any(RecordDoubts::may_be_json)) {
-                self.left_out.borrow_mut().doubts.check(&scan.source, *key, *value);
+            let mut left_out = self.left_out.borrow_mut();
+            left_out.doubts.check(&scan.source, record, &mut checked, &*self.surroundings.schemas)?;
+            if !reader.was_usual() && left_out.doubts.check_json(&scan.source, *value) {
+                widen(relation, *value)?;
             }
-            let flow = read.map_err(|error| self.unreadable(relation, *value, error)).and_then(&mut *take);
+            drop(left_out);
+            let flow = match read {
+                Ok(row) => take(row),
+                Err(CodecError::Bad(why)) => Err(why.into()),
+                Err(outage @ CodecError::Unavailable(_)) => Err(SqlError::new(outage).into()),
+            };
             self.settle_of(flow, || format!("the record at offset {offset} of {topic}-{partition}"))
         })
-    }
-
-    fn unreadable(&self, relation: &Relation, value: Option<&[u8]>, error: CodecError) -> EarlyEnd {
-        let CodecError::Bad(why) = error else { return SqlError::new(error).into() };
-        let value = value.filter(|_| relation.is_inferred() && !self.has_begun.get());
-        let Some(columns) = value.and_then(|json| widened_columns(&relation.value.columns, json)) else {
-            return why.into();
-        };
-        let mut wider = relation.clone();
-        wider.value.columns = columns;
-        EarlyEnd::Widened(wider.into())
     }
 
     fn read(
@@ -117,7 +113,11 @@ impl RowExecutor<'_> {
             let topics: Vec<&str> = sources.iter().map(|source| source.relation.topic.as_str()).collect();
             flow = flow.and_then(|()| {
                 self.read(&topics, &RecordBounds::default(), query.times.clone().as_deref(), &mut |record| {
-                    _ = query.process(record, &mut results)?;
+                    if let Err(error) = query.process(record, &mut results) {
+                        let mut own = sources.iter().filter(|source| source.relation.topic == record.topic);
+                        own.try_for_each(|source| widen(&source.relation, *record.value))?;
+                        return Err(error.into());
+                    }
                     std::mem::replace(&mut results.flow, Ok(()))
                 })
             });
@@ -128,6 +128,15 @@ impl RowExecutor<'_> {
         }
         flow.and(results.flow)
     }
+}
+
+/// Ends the run if a record of plain JSON has a number that its column cannot hold.
+fn widen(relation: &Relation, value: Option<&[u8]>) -> Flow {
+    let value = value.filter(|_| relation.is_inferred());
+    let Some(columns) = value.and_then(|json| widened_columns(&relation.value.columns, json)) else { return Ok(()) };
+    let mut wider = relation.clone();
+    wider.value.columns = columns;
+    Err(EarlyEnd::Widened(wider.into()))
 }
 
 impl ResultSink for TopologyResults<'_, '_> {

@@ -1,7 +1,7 @@
 //! Runs a whole statement: its subqueries, its query, and the warnings about what the result lacks.
 
 use super::executor::{EarlyEnd, Flow, HeldMemory, LeftOut, RowExecutor, TopicRecords};
-use crate::bare::ResultSink;
+use crate::bare::{ResultSink, ResumedResult};
 use crate::budget::QueryBudget;
 use crate::error::Checked;
 use crate::expression::{SubqueryResult, SubqueryRows, SubqueryUse};
@@ -23,8 +23,9 @@ pub(crate) struct FiniteRun<'a> {
 }
 
 impl FiniteRun<'_> {
-    /// Begins anew if a record widens an inferred column before the first row is shown. No column is widened more than twice.
+    /// Begins anew if a record widens an inferred column. No column is widened more than twice.
     pub(crate) fn select(&self, planner: &FinitePlanner<'_>, select: &Select, out: &mut dyn ResultSink) -> Checked<()> {
+        let mut out = ResumedResult::new(out);
         loop {
             let statement = planner.statement(select)?;
             let executor = RowExecutor {
@@ -32,7 +33,7 @@ impl FiniteRun<'_> {
                 surroundings: &self.surroundings,
                 budget: &self.budget,
                 skips: self.skips,
-                out: RefCell::new(&mut *out),
+                out: RefCell::new(&mut out),
                 has_begun: Cell::new(false),
                 left_out: RefCell::default(),
                 rows: Cell::new(0),
@@ -44,9 +45,10 @@ impl FiniteRun<'_> {
                 Ok(()) | Err(EarlyEnd::Enough | EarlyEnd::Cancelled) => {
                     executor.begin(&statement.query);
                     executor.report_losses();
-                    return Ok(());
+                    return out.check();
                 }
             }
+            out.begin_anew();
         }
     }
 }

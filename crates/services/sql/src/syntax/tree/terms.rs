@@ -32,6 +32,11 @@ impl Identifier {
         (0..distances.len()).filter(|at| least.is_some() && distances[*at] == least).collect()
     }
 
+    /// Returns a name that means only its own spelling, if one of these names has that. ksqlDB's capitals come first otherwise.
+    pub(crate) fn as_spelled<'a>(&self, mut names: impl Iterator<Item = &'a str>) -> Identifier {
+        Identifier { is_quoted: self.is_quoted || names.any(|name| name == self.typed), ..self.clone() }
+    }
+
     /// Returns the position of the only name that this means.
     pub(crate) fn position<'a>(&self, names: impl Iterator<Item = &'a str>) -> Option<usize> {
         if let [only] = self.matches(names)[..] { Some(only) } else { None }

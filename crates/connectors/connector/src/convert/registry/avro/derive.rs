@@ -5,7 +5,7 @@ use super::settings::{
     Avro, ENUM, ENUM_DEFAULT, ENUM_DOC, FIELD_DEFAULT, FIELD_DOC, FIXED_SIZE, MAP_ENTRY, PRECISION_DEFAULT, RECORD_DOC,
     SHARED_PREFIX, UNION, UNNAMED,
 };
-use crate::convert::registry::exact::{FIELD_ALIASES, MICRO_INSTANT, MICRO_TIME, NANO_INSTANT};
+use crate::convert::registry::exact::{FIELD_ALIASES, MICRO_INSTANT, MICRO_TIME, NANO_INSTANT, RECURSIVE_RECORD};
 use crate::convert::registry::mapping::{Budget, Mapped, PRECISION, annotate, integer, only};
 use crate::data::{Field, Logical, Schema, Type, Value};
 use ottla_schema::avro::{self, AvroSchema, Kind, TypeId};
@@ -23,7 +23,7 @@ pub(super) struct Deriver<'a> {
 impl Deriver<'_> {
     pub(super) fn schema(&self, id: TypeId, budget: &mut Budget) -> Mapped<Schema> {
         let of = &self.avro[id];
-        budget.part(|budget| {
+        let build = |budget: &mut Budget| {
             let kind = match &of.kind {
                 Kind::Union(branches) => return self.union(branches, budget),
                 Kind::Null => return Ok(Schema::of(Type::String).optional()),
@@ -44,7 +44,11 @@ impl Deriver<'_> {
                 }
             };
             Ok(self.described(kind, of, budget))
-        })
+        };
+        if !self.settings.is_exact || !matches!(of.kind, Kind::Record { .. }) {
+            return budget.part(build);
+        }
+        Ok(budget.part_once(of, build)?.unwrap_or_else(|| Schema::of(Type::String).named(RECURSIVE_RECORD)))
     }
 
     fn field(&self, field: &avro::Field, budget: &mut Budget) -> Mapped<Field> {

@@ -31,6 +31,8 @@ pub(super) struct Reader {
     /// None for schemaless data.
     schema: Option<Arc<Schema>>,
     memory: usize,
+    /// Whether the field at a position is not needed.
+    unused: Vec<bool>,
 }
 
 impl Mapping for Avro {
@@ -61,7 +63,7 @@ impl Mapping for Avro {
         let schema =
             if schemaless::is_anything(&avro) { None } else { Some(deriver.schema(avro.root(), &mut budget)?.into()) };
         budget.spend(0).ok_or_else(|| bad("the defaults and descriptions of the schema are too large"))?;
-        Ok(Reader { avro, schema, memory: budget.memory() })
+        Ok(Reader { avro, schema, memory: budget.memory(), unused: Vec::new() })
     }
 
     fn memory(reader: &Reader) -> usize {
@@ -72,10 +74,14 @@ impl Mapping for Avro {
         Ok(reader.schema.clone())
     }
 
-    fn decode(&self, Reader { avro, schema, .. }: &mut Reader, bytes: &[u8]) -> Mapped<Data> {
+    fn leave_out(reader: &mut Reader, fields: Vec<bool>) {
+        reader.unused = fields;
+    }
+
+    fn decode(&self, Reader { avro, schema, unused, .. }: &mut Reader, bytes: &[u8]) -> Mapped<Data> {
         let mut walk = Walk::new(avro, bytes, bytes.len() * MEMORY_PER_BYTE_MAX + FURTHER_MEMORY_MAX);
         let value = match schema {
-            Some(schema) => walk.read(read::Typed { avro, schema }),
+            Some(schema) => walk.read(read::Typed { avro, schema, unused }),
             None => walk.read(schemaless::Untyped),
         };
         Ok(Data { schema: schema.clone(), value: value.map_err(bad)? })

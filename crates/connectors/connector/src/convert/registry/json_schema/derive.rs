@@ -2,6 +2,7 @@
 
 use super::payload::read;
 use super::settings::{ANY_JSON, ENUM, JsonSchema, ONE_OF};
+use crate::convert::registry::exact::STRING_FORMAT;
 use crate::convert::registry::mapping::{Budget, Mapped, annotate};
 use crate::data::{Field, Schema, Type};
 use ottla_host::CollectTree;
@@ -15,7 +16,7 @@ const VALUES_PER_PART: usize = 16;
 
 pub(super) fn derive(settings: &JsonSchema, at: Subschema<'_>, budget: &mut Budget) -> Mapped<Schema> {
     let at = at.resolved();
-    budget.part(|budget| {
+    let build = |budget: &mut Budget| {
         // A definition is read again at each use, so its long lists count as parts, too.
         let listed: usize = ["enum", "required", "type"].map(|keyword| list(at, keyword).len()).iter().sum();
         for _ in 0..listed / VALUES_PER_PART {
@@ -42,7 +43,8 @@ pub(super) fn derive(settings: &JsonSchema, at: Subschema<'_>, budget: &mut Budg
             schema.default = read(settings.format(), &schema, &default.to_string()).unwrap_or_default();
         }
         Ok(schema)
-    })
+    };
+    if settings.is_exact { Ok(budget.part_once(at.json, build)?.unwrap_or_else(any_json)) } else { budget.part(build) }
 }
 
 /// Returns the types that a schema names, or else those that its keywords imply.
@@ -99,6 +101,9 @@ fn typed(settings: &JsonSchema, word: &str, at: Subschema<'_>, budget: &mut Budg
     let mut schema = Schema::of(kind);
     if schema.kind == Type::String && !json["type"].is_array() {
         schema.parameters = symbols(json).unwrap_or_default();
+    }
+    if let Some(format) = json["format"].as_str().filter(|_| settings.is_exact && word == "string") {
+        schema.parameters.push((STRING_FORMAT.to_owned(), format.to_owned()));
     }
     // Confluent's converter reads a list of types, or a type with its values, as several schemas without a name.
     let has_values = json.get("enum").or(json.get("const")).is_some();

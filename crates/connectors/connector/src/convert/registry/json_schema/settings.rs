@@ -1,5 +1,6 @@
 //! The settings of `JsonSchemaConverter`, and the names under which Connect's schemas keep what only JSON Schema has.
 
+use crate::convert::registry::exact::EXACT_TYPES;
 use crate::convert::registry::mapping::{CACHE, DEFAULT_ONLY, KEEPS_NULLS, SUM_TYPES};
 use crate::data::json::Format;
 use crate::{Kind, Setting, Valid, settings};
@@ -21,6 +22,7 @@ settings! { pub(in crate::convert::registry) struct JsonSchema {
     decimals: String = Setting::new("decimal.format", Kind::String, "BASE64")
         .valid(Valid::OneOfAnyCase(&["BASE64", "NUMERIC"])).doc("How decimals are written. Both are read."),
     keeps_nulls: bool = KEEPS_NULLS,
+    pub(super) is_exact: bool = EXACT_TYPES,
     ;
     SUM_TYPES,
     CACHE,

@@ -9,6 +9,8 @@ mod settings;
 mod tests;
 mod write;
 
+pub use settings::TAG;
+
 pub(super) use settings::Protobuf;
 
 use self::define::Spelling;

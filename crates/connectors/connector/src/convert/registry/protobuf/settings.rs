@@ -10,7 +10,7 @@ pub(super) const UNION: &str = "io.confluent.connect.protobuf.Union.";
 /// The parameter with the name of an enum. Each constant has a parameter below it.
 pub(super) const ENUM: &str = "io.confluent.connect.protobuf.Enum";
 /// The parameter with the number of a field.
-pub(super) const TAG: &str = "io.confluent.connect.protobuf.Tag";
+pub const TAG: &str = "io.confluent.connect.protobuf.Tag";
 /// The parameter with the type of an integer field, unless that is `int32` or `int64`.
 pub(super) const TYPE: &str = "io.confluent.connect.protobuf.Type";
 

@@ -1,0 +1,202 @@
+//! The columns of undeclared topics. No result depends on which records were sampled, unless a warning or an error says so.
+
+use super::bench::TestBench;
+use super::queries::lines;
+use super::selects::CollectedRows;
+use crate::bare::TopicSurvey;
+use crate::budget::QueryBudget;
+use crate::catalog::Relation;
+use crate::define::{Definer, SqlCatalog, TopicCatalog, TopicShape};
+use crate::error::Checked;
+use crate::formats::{SchemaHeaders, Widening};
+use crate::plan::Purpose;
+use crate::stored::{QueryChains, TableHistories};
+use crate::syntax::tree::Identifier;
+use ottla_schema::Format;
+use ottla_schema::client::Definition;
+use ottla_search::display::Mask;
+
+/// The topic `t` of a test, of which only the first records are samples.
+struct SampledTopic<'a>(&'a TestBench, usize);
+
+impl TopicCatalog for SampledTopic<'_> {
+    fn shape(&self, topic: &str) -> Checked<Option<TopicShape>> {
+        self.0.topics.shape(topic)
+    }
+
+    fn has_records(&self, topic: &str) -> Checked<bool> {
+        self.0.topics.has_records(topic)
+    }
+
+    fn gapped_histories(&self, topic: &str, chains: &QueryChains<'_>) -> TableHistories {
+        self.0.topics.gapped_histories(topic, chains)
+    }
+
+    fn undeclared(&self, _: &Identifier, purpose: Purpose) -> Checked<Option<Relation>> {
+        let mut survey = TopicSurvey::default();
+        for record in self.0.topics.log.iter().take(self.1) {
+            survey.add(None, record.value.as_deref().map(|value| (value, SchemaHeaders::default())), Widening::Any);
+        }
+        let value = survey.described_values("t", &*self.0.schemas)?;
+        let value = value.unwrap_or_else(|| survey.inferred_values(&Mask::default()));
+        survey.relation("t", value, purpose, &*self.0.schemas).map(Some)
+    }
+}
+
+impl TestBench {
+    fn with_samples(&self, samples: usize, select: &str) -> Checked<CollectedRows> {
+        let definer =
+            Definer { topics: &SampledTopic(self, samples), catalog: &SqlCatalog::default(), ..self.definer() };
+        self.select_by(definer, &self.topics, select, QueryBudget::new(usize::MAX, None))
+    }
+
+    /// Returns the rows of a query for which all records are samples.
+    pub(super) fn surveyed(&self, select: &str) -> String {
+        self.with_samples(usize::MAX, select).map_or_else(|error| error.to_string(), |result| lines(&result).join(", "))
+    }
+
+    /// Registers a schema under another subject than that of the topic.
+    fn register_apart(&self, id: i32, format: Format, text: &str) {
+        let definition = Definition { format, text: text.to_owned(), ..Definition::default() };
+        self.schemas.insert(format!("type-{id}"), Some(id), definition);
+    }
+}
+
+fn with_values<'a>(values: impl IntoIterator<Item = &'a [u8]>) -> TestBench {
+    let mut bench = TestBench::default();
+    values.into_iter().for_each(|value| bench.write(b"k", Some(value)));
+    bench
+}
+
+/// Moves an unusual value to each position among usual ones, of which the first two records are samples.
+fn assert_independent(usual: &[u8], unusual: &[u8], register: &dyn Fn(&TestBench), selects: &[&str]) {
+    for position in 0..5 {
+        let bench = with_values((0..5).map(|at| if at == position { unusual } else { usual }));
+        register(&bench);
+        for select in selects {
+            let Some(sampled) = bench.with_samples(2, select).ok().filter(|result| result.warnings.is_empty()) else {
+                continue;
+            };
+            let value = String::from_utf8_lossy(unusual);
+            assert_eq!(lines(&sampled).join(", "), bench.surveyed(select), "{select} with {value} at {position}");
+        }
+    }
+}
+
+#[test]
+fn unusual_json_changes_no_result_in_silence_wherever_it_stands() {
+    let usual = r#"{"n":11,"s":"a","b":true,"o":{"n":1,"list":[{"n":1}]}}"#;
+    let changes = [
+        (r#""n":11"#, &[r#""n":10.5"#, r#""n":11.0"#, r#""n":"12""#, r#""n":"x""#, r#""n":null"#, r#""N":3"#][..]),
+        (r#""n":11"#, &[r#""n":18446744073709551615"#, r#""n":[1]"#, r#""n":11,"rare":1"#, r#""n":11,"rare":null"#]),
+        (r#""s":"a""#, &[r#""s":5"#, r#""s":{"a":1}"#, r#""s":"2026-03-01T10:00:00Z""#, r#""S":"b""#]),
+        ("true", &[r#""true""#, "1"]),
+        (r#"{"n":1,"#, &[r#"{"n":1.5,"#, r#"{"n":"1","#, r#"{"n":1,"rare":2,"#]),
+        (r#"[{"n":1}]"#, &[r#"[{"n":1},{"n":0.5}]"#, r#"[{"n":1,"rare":{"a":2}}]"#, "[]", "{}", "7"]),
+        (usual, &["[1]", "no JSON", "{}"]),
+    ];
+    let selects = [
+        "SELECT * FROM t",
+        "SELECT n FROM t",
+        "SELECT SUM(n / 2), MAX(n) FROM t",
+        "SELECT n / 2 FROM t",
+        "SELECT COUNT(*) FROM t WHERE b",
+        "SELECT s, COUNT(*) FROM t WHERE s <> '2026-03-01 10:00' GROUP BY s",
+        "SELECT JSON_BUILD_OBJECT('s', s, 'o', o) FROM t",
+        "SELECT SUM(o->n), SUM(item.n / 2) FROM t, UNNEST(o->list) item",
+        "SELECT SUM(n / 2) FROM t WINDOW TUMBLING (SIZE 1 DAY)",
+    ];
+    for (old, new) in changes.iter().flat_map(|(old, all)| all.iter().map(move |new| (old, new))) {
+        assert_independent(usual.as_bytes(), usual.replacen(old, new, 1).as_bytes(), &|_| {}, &selects);
+    }
+}
+
+fn register_event_types(bench: &TestBench) {
+    for (id, name, field) in [(1, "Placed", "total"), (2, "Refunded", "refund")] {
+        let fields = format!(r#"{{"name": "id", "type": "long"}}, {{"name": "{field}", "type": "long"}}"#);
+        bench.register_apart(
+            id,
+            Format::Avro,
+            &format!(r#"{{"type": "record", "name": "{name}", "fields": [{fields}]}}"#),
+        );
+        bench.register_apart(
+            id + 2,
+            Format::Protobuf,
+            &format!("message {name} {{ optional int64 id = 1; optional int64 {field} = 2; }}"),
+        );
+        let properties = format!(r#"{{"id": {{"type": "integer"}}, "{field}": {{"type": "integer"}}}}"#);
+        bench.register_apart(id + 4, Format::Json, &format!(r#"{{"type": "object", "properties": {properties}}}"#));
+    }
+}
+
+/// A record with the total 5 and one with the refund 3, in each format.
+const EVENTS: [[&[u8]; 2]; 4] = [
+    [b"\0\0\0\0\x01\x02\x0a", b"\0\0\0\0\x02\x02\x06"],
+    [b"\0\0\0\0\x03\0\x08\x01\x10\x05", b"\0\0\0\0\x04\0\x08\x01\x10\x03"],
+    [b"\0\0\0\0\x05{\"id\":1,\"total\":5}", b"\0\0\0\0\x06{\"id\":1,\"refund\":3}"],
+    [
+        br#"{"schema":{"type":"struct","fields":[{"field":"total","type":"int64"}]},"payload":{"total":5}}"#,
+        br#"{"schema":{"type":"struct","fields":[{"field":"refund","type":"int64"}]},"payload":{"refund":3}}"#,
+    ],
+];
+
+#[test]
+fn topic_has_the_columns_of_all_its_record_types() {
+    for events in EVENTS {
+        let bench = with_values(events);
+        register_event_types(&bench);
+
+        assert_eq!(bench.surveyed("SELECT SUM(total) - SUM(refund) FROM t"), "2");
+    }
+}
+
+#[test]
+fn second_record_type_changes_no_result_in_silence_wherever_it_stands() {
+    for [usual, unusual] in EVENTS {
+        assert_independent(usual, unusual, &register_event_types, &["SELECT * FROM t", "SELECT SUM(total) FROM t"]);
+    }
+}
+
+#[test]
+fn renamed_field_of_protobuf_keeps_its_old_values_at_any_depth() {
+    let bench =
+        with_values([&b"\0\0\0\0\x01\0\x08\x05\x12\x02\x08\x01"[..], b"\0\0\0\0\x02\0\x08\x07\x12\x02\x08\x02"]);
+    for (id, name) in [(1, "amt"), (2, "amount")] {
+        let text = format!(
+            r#"syntax = "proto3"; message O {{ int32 {name} = 1; P part = 2; }} message P {{ int32 {name} = 1; }}"#
+        );
+        bench.register(id, Format::Protobuf, &text);
+    }
+
+    assert_eq!(bench.surveyed("SELECT SUM(amount), SUM(part->amount) FROM t"), "12|3");
+}
+
+#[test]
+fn type_within_itself_is_json() {
+    let avro = with_values([&b"\0\0\0\0\x01\x02\x02\x04\x02\x06\0"[..]]);
+    let fields = r#"{"name": "n", "type": "int"}, {"name": "next", "type": ["null", "R"]}"#;
+    avro.register(1, Format::Avro, &format!(r#"{{"type": "record", "name": "R", "fields": [{fields}]}}"#));
+    let json = with_values([&b"\0\0\0\0\x01{\"n\":1,\"next\":{\"n\":2,\"next\":{\"n\":3}}}"[..]]);
+    json.register(1, Format::Json, r##"{"properties": {"n": {"type": "integer"}, "next": {"$ref": "#"}}}"##);
+
+    for bench in [avro, json] {
+        assert_eq!(bench.surveyed("SELECT n, next->'next'->>'n' FROM t"), "1|3");
+        assert_eq!(bench.surveyed("SELECT n FROM t"), "1");
+    }
+}
+
+#[test]
+fn date_time_of_a_json_schema_is_compared_as_a_time() {
+    let bench = with_values([&b"\0\0\0\0\x01{\"at\":\"2026-03-01T10:30:00Z\"}"[..]]);
+    bench.register(1, Format::Json, r#"{"properties": {"at": {"type": "string", "format": "date-time"}}}"#);
+
+    let select = "SELECT at FROM t WHERE at BETWEEN '2026-03-01 10:00:00' AND '2026-03-01 11:00:00'";
+    assert_eq!(bench.surveyed(select), "2026-03-01T10:30:00Z");
+}
+
+#[test]
+fn name_means_the_field_with_its_spelling() {
+    let bench = with_values([&br#"{"e":"kline","E":1,"k":{"v":"10","V":"4"}}"#[..], br#"{"e":"ping","k":{"v":"7"}}"#]);
+
+    assert_eq!(bench.surveyed("SELECT e, E, k->>'v', k.v, k->V FROM t"), "kline|1|10|10|4, ping|NULL|7|7|NULL");
+}
