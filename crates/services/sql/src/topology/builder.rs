@@ -7,6 +7,7 @@ use super::result::ResultEncoder;
 use super::row::SqlRow;
 use super::source::{ColumnMasks, RawPart, RecordReader, SourceRow};
 use super::steps::{Evaluator, RowFlow, RowSink, RowStream, failure, recomputed, step};
+use super::timed::TimedReader;
 use crate::budget::QueryBudget;
 use crate::catalog::Relation;
 use crate::error::{Checked, SqlError};
@@ -179,7 +180,7 @@ impl<'a> QueryBuilder<'a> {
     fn source(&self, source: &PlannedSource, at: usize) -> RowStream {
         let relation = &source.relation;
         // Lock order: a leaf. Only the one thread of the query takes it.
-        let reader = Arc::new(Mutex::new(self.surroundings.reader(source)));
+        let reader = Arc::new(Mutex::new(TimedReader::new(self.surroundings.reader(source))));
         let records = match relation.time {
             _ if source.is_present => self.streams.raw_stream(&relation.topic, Some(Arc::new(|_| Ok(0)))),
             None => self.streams.raw_stream(&relation.topic, None),
@@ -209,9 +210,9 @@ impl<'a> QueryBuilder<'a> {
 }
 
 /// An unreadable record gets the time 0, which moves no stream time, and fails when it is processed.
-fn time_of_row(reader: &mut RecordReader, record: Record<'_, RawPart, RawPart>) -> Result<i64, Failure> {
-    match reader.read(record) {
-        Ok(read) => Ok(read.timestamp.max(0)),
+fn time_of_row(reader: &mut TimedReader, record: Record<'_, RawPart, RawPart>) -> Result<i64, Failure> {
+    match reader.time(record) {
+        Ok(timestamp) => Ok(timestamp.max(0)),
         Err(CodecError::Bad(_)) => Ok(0),
         Err(outage @ CodecError::Unavailable(_)) => Err(failure(outage, record.topic)),
     }

@@ -16,6 +16,7 @@ mod row;
 mod sink;
 mod source;
 mod steps;
+mod timed;
 
 pub(crate) use builder::{Execution, Surroundings, TaskAdditions, bare_topology, stored_topology};
 pub(crate) use early_rows::EarlyRows;
