@@ -65,23 +65,15 @@ impl SqlError {
 
     /// Adds to an error within a subquery that the names of the query around it are not visible.
     pub(crate) fn in_subquery(self) -> SqlError {
-        if !self.is_unknown_name {
-            return self;
-        }
-        let message = format!(
-            "{} (a query in FROM, in parentheses or beside UNION cannot use the columns of an outer query)",
-            self.message
-        );
-        SqlError { message, is_unknown_name: false, ..self }
+        self.with_remark_on_name(
+            "a query in FROM, in parentheses or beside UNION cannot use the columns of an outer query",
+        )
     }
 
     /// Adds to an error about a name why that name may be unknown.
     pub(crate) fn with_remark_on_name(self, remark: &str) -> SqlError {
-        if self.is_unknown_name { SqlError { message: format!("{} ({remark})", self.message), ..self } } else { self }
-    }
-
-    pub(crate) fn is_unknown_name(&self) -> bool {
-        self.is_unknown_name
+        let is_new = self.is_unknown_name && !self.message.contains(remark);
+        if is_new { SqlError { message: format!("{} ({remark})", self.message), ..self } } else { self }
     }
 
     pub(crate) fn is_unknown_name(&self) -> bool {

@@ -191,7 +191,7 @@ impl TopicCatalog for ClusterTopics {
             }
             None => {
                 return Err(name.span.error(format!(
-                    "the topic {name} has no schema, so its columns are unknown; declare them with CREATE STREAM name (column type, …) WITH (KAFKA_TOPIC='{name}', VALUE_FORMAT='JSON')"
+                    "the topic {name} has no schema, so its columns are unknown; declare them with CREATE STREAM name (column type, …) WITH (KAFKA_TOPIC='{}', VALUE_FORMAT='JSON')", topic.name
                 )));
             }
         };

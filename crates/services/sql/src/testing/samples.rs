@@ -199,4 +199,5 @@ fn name_means_the_field_with_its_spelling() {
     let bench = with_values([&br#"{"e":"kline","E":1,"k":{"v":"10","V":"4"}}"#[..], br#"{"e":"ping","k":{"v":"7"}}"#]);
 
     assert_eq!(bench.surveyed("SELECT e, E, k->>'v', k.v, k->V FROM t"), "kline|1|10|10|4, ping|NULL|7|7|NULL");
+    assert_eq!(bench.surveyed("SELECT e, E FROM t ORDER BY e DESC LIMIT 1"), "ping|NULL");
 }

@@ -33,9 +33,9 @@ impl Default for ResultOrder {
 /// Returns the output that a term names, or whose position it is.
 pub(super) fn output_position(term: &Term, names: &[String], plain_names: &[String]) -> Checked<Option<usize>> {
     match &term.form {
-        TermForm::Column(name) => {
-            Ok([names, plain_names].iter().find_map(|all| name.position(all.iter().map(String::as_str))))
-        }
+        TermForm::Column(name) => Ok([names, plain_names]
+            .iter()
+            .find_map(|all| name.as_spelled(all.iter().map(String::as_str)).position(all.iter().map(String::as_str)))),
         TermForm::Literal(value) => {
             let position = value.as_i64().and_then(|number| usize::try_from(number).ok()?.checked_sub(1));
             let wrong = || {
