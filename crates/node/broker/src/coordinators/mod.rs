@@ -129,7 +129,13 @@ impl Coordinators {
         let now = self.host.clock.monotonic();
         let sample = |groups: &Groups| {
             let mut presence = self.presence.lock();
-            groups.member_counts().for_each(|(group, members)| presence.sample(now, group, members > 0));
+            for (id, group) in groups.all() {
+                presence.sample(now, id, !group.is_empty());
+                // The expiry of such a member proves no crash.
+                if group.keeps_closed_members() && !group.is_empty() {
+                    presence.note_leave(now, id);
+                }
+            }
         };
         for (index, _) in self.groups.all() {
             self.groups.read(index, sample).await;

@@ -22,6 +22,11 @@ pub trait GroupKind: Any + Debug + Footprint + Send + Sync {
     /// Returns the number of members.
     fn member_count(&self) -> usize;
 
+    /// Returns whether a member that closes may stay until its session expires, as static members and Kafka Streams do.
+    fn keeps_closed_members(&self) -> bool {
+        false
+    }
+
     /// Returns whether the group knows this member id.
     fn has_member(&self, id: &str) -> bool;
 

@@ -35,6 +35,10 @@ impl GroupKind for ClassicGroup {
         self.members.len()
     }
 
+    fn keeps_closed_members(&self) -> bool {
+        !self.instances.is_empty() || self.head.protocol.as_deref() == Some("stream")
+    }
+
     fn is_empty(&self) -> bool {
         ClassicGroup::is_empty(self)
     }

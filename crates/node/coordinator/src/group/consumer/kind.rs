@@ -35,6 +35,10 @@ impl GroupKind for ConsumerGroup {
         self.members.len()
     }
 
+    fn keeps_closed_members(&self) -> bool {
+        !self.statics.is_empty()
+    }
+
     /// A subscription is by name or by a pattern.
     fn is_subscribed(&self, topic: &str) -> bool {
         self.topics.contains_key(topic)

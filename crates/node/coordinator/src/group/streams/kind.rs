@@ -61,6 +61,10 @@ impl GroupKind for StreamsGroup {
         self.members.len()
     }
 
+    fn keeps_closed_members(&self) -> bool {
+        true
+    }
+
     fn is_subscribed(&self, topic: &str) -> bool {
         !self.is_empty() && self.topology.as_ref().is_some_and(|topology| topology.reader(topic).is_some())
     }
