@@ -22,13 +22,14 @@ use super::job::Job;
 use crate::config::clients::Role;
 use crate::config::rows::SinkSettings;
 use crate::{Batch, Done, Fault, TopicPartition};
-use futures_util::future::try_join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use guard::Guard;
 use inbox::Inbox;
 use lane::Lane;
 use ottla_client::admin::{Group, Members, Topic};
-use ottla_client::{Admin, Batch as Consumed, Client, Committed, Consumer, Event, Partitions, RequestError, Start};
+use ottla_client::{
+    Admin, Batch as Consumed, Client, Committed, Consumer, Event, Partitions, RequestError, Start, pipelined,
+};
 use ottla_connector::plugin::{AnySink, AnyWriter};
 use ottla_connector::waits;
 use ottla_host::{BoxFuture, CollectTree, Monotonic};
@@ -42,8 +43,6 @@ use subscription::Subscription;
 const IDLE_FETCH_WAIT: Duration = Duration::from_secs(10);
 /// The responses into which a limit on fetched bytes is divided. The records of one paused partition keep their whole response.
 const FETCHES_AHEAD: usize = 16;
-/// The topics whose ids are requested at one time.
-const LOOKUPS_MAX: usize = 100;
 
 struct SinkTask<'a> {
     attempt: &'a Attempt<'a>,
@@ -245,9 +244,9 @@ impl SinkTask<'_> {
     async fn prepare(&mut self, places: &Partitions) -> Done<BTreeMap<String, TopicIds>> {
         let names: BTreeSet<&String> = places.iter().map(|place| &place.topic).collect_tree();
         let mut topics = BTreeMap::new();
-        for some in Vec::from_iter(names).chunks(LOOKUPS_MAX) {
-            let ids = try_join_all(some.iter().map(|name| self.identify(name)).collect::<Vec<_>>()).await?;
-            topics.extend(some.iter().copied().cloned().zip(ids));
+        let ids = pipelined(names.iter().map(|name| self.identify(name))).await;
+        for (name, ids) in names.into_iter().zip(ids) {
+            topics.insert(name.clone(), ids?);
         }
         let id = |place: &TopicPartition| Some(topics[&place.topic].current).filter(|id| *id != Uuid::ZERO);
         let identified = Vec::from_iter(places.iter().map(|place| (place.clone(), id(place).map(|id| id.0))));

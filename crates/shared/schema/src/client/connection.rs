@@ -81,7 +81,8 @@ impl Connection {
         let Some(mut request) = request(Method::GET, target, String::new()) else { return Ok(Vec::new()) };
         request.headers_mut().insert(ACCEPT, JSON);
         let read = |_: &str, response: &Response| match response.status() {
-            status if status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED => {
+            StatusCode::NOT_IMPLEMENTED => Ok(Vec::new()),
+            status if status.is_server_error() || matches!(status.as_u16(), 408 | 429) => {
                 Err(format!("status {status}"))
             }
             _ => Ok(serde_json::from_slice(response.body()).unwrap_or_default()),

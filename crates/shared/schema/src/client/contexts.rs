@@ -6,7 +6,7 @@ use super::naming::split_context;
 use super::record_id::PartSchemaId;
 use super::schemas::{Fetched, RegistryClient, SchemaTexts};
 use crate::frame::SchemaId;
-use futures_util::future::try_join_all;
+use ottla_client::pipelined;
 use ottla_host::Host;
 use ottla_net::http::escape;
 use std::collections::BTreeMap;
@@ -15,8 +15,7 @@ use std::time::Duration;
 
 /// A lookup waits this long for the registry if another topic has brought the schema.
 const KNOWN_TIMEOUT: Duration = Duration::from_secs(2);
-/// The contexts that are requested at one time, and the most that are requested at all.
-const REQUESTS_MAX: usize = 32;
+/// With more contexts, the subjects of an id are not requested.
 const CONTEXTS_MAX: usize = 1024;
 
 /// The subjects that have one id, each with its context as a prefix. It is empty if the registry has only one context.
@@ -83,12 +82,12 @@ impl RegistryClient {
         };
         let subject = contexts.as_ref().map_or(&*subjects.own, |contexts| contexts.choose(&subjects));
         let version = if subject == subjects.own { of_own? } else { self.by_id(host, subject, id).await? };
-        // An alias leads to another context than its name does.
-        let is_aliased = |contexts: &SubjectContexts| {
+        // The lists lack the subject if it is an alias, or if they are hidden from this login.
+        let is_unlisted = |contexts: &SubjectContexts| {
             let context = split_context(&version.subject).0;
-            !contexts.0.is_empty() && !version.subject.is_empty() && context != contexts.context_of(subject)
+            self.has_contexts(id) && !version.subject.is_empty() && context != contexts.context_of(subject)
         };
-        let contexts = contexts.filter(|contexts| !is_aliased(contexts));
+        let contexts = contexts.filter(|contexts| !is_unlisted(contexts));
         let texts = self.with_imports(host, version).await?;
         let fetched = texts.parse()?;
         if let Some(contexts) = contexts {
@@ -102,9 +101,13 @@ impl RegistryClient {
     }
 
     /// A GUID is the same in all contexts, and a URL with a context shows no other one.
+    fn has_contexts(&self, id: SchemaId) -> bool {
+        matches!(id, SchemaId::Number(_)) && !self.settings.urls.iter().any(|url| url.contains("/contexts/"))
+    }
+
     async fn contexts_with(&self, host: &Host, id: SchemaId) -> Result<SubjectContexts, ClientError> {
         let mut found = SubjectContexts::default();
-        if matches!(id, SchemaId::Guid(_)) || self.settings.urls.iter().any(|url| url.contains("/contexts/")) {
+        if !self.has_contexts(id) {
             return Ok(found);
         }
         let contexts = self.connection.list(host, "/contexts").await?;
@@ -113,11 +116,11 @@ impl RegistryClient {
         } else if contexts.len() > CONTEXTS_MAX {
             return Err(ClientError::Refused(format!("the schema registry has more than {CONTEXTS_MAX} contexts")));
         }
-        for some in contexts.chunks(REQUESTS_MAX) {
-            let target =
-                |context| format!("{}/subjects?deleted=true&subject={}", id.target(), escape(&format!(":{context}:")));
-            let targets = Vec::from_iter(some.iter().map(target));
-            for subject in try_join_all(targets.iter().map(|it| self.connection.list(host, it))).await?.concat() {
+        let target =
+            |context| format!("{}/subjects?deleted=true&subject={}", id.target(), escape(&format!(":{context}:")));
+        let targets = Vec::from_iter(contexts.iter().map(target));
+        for subjects in pipelined(targets.iter().map(|target| self.connection.list(host, target))).await {
+            for subject in subjects? {
                 let (context, name) = split_context(&subject);
                 // The registry searches the contexts in this order too.
                 found.0.entry(name.to_owned()).or_insert_with(|| context.to_owned());
