@@ -100,7 +100,8 @@ impl RecordDoubts {
 
     /// Checks a value of plain JSON, and returns whether a column needs a wider type of number for it.
     pub(crate) fn check_json(&mut self, source: &PlannedSource, value: Option<&[u8]>) -> bool {
-        let value = value.filter(|_| source.relation.is_inferred() && used_columns(source).next().is_some());
+        let is_raw = source.fields.contains(&SourceField::ValueText) && used_columns(source).next().is_none();
+        let value = value.filter(|_| source.relation.is_inferred() && !is_raw);
         let Some(present) = value.and_then(|value| members(text(value).ok()?.trim_ascii())) else { return false };
         self.check_names(source, present.iter().map(|(name, _)| &**name));
         let mut has_wider_number = false;
@@ -116,6 +117,9 @@ impl RecordDoubts {
                 self.add(format!(
                     "Some records have another kind of JSON than the samples in the column {name}, which is read as {of}. ROWVAL->'{name}' keeps its type."
                 ));
+            }
+            if surprises.has_rounded_integer {
+                self.add(format!("The column {name} is a DOUBLE, which rounds its largest integers. ROWVAL->>'{name}' has all digits."));
             }
             has_wider_number |= surprises.has_wider_number;
         }
@@ -155,18 +159,18 @@ impl RecordDoubts {
         }
     }
 
-    /// A field that is no column matters to a query that reads all columns, or that may have meant it by a name in another case.
+    /// A field that is no column matters to a query that reads all columns, or whose statement may have meant it by a name.
     fn check_names<'a>(&mut self, source: &PlannedSource, names: impl Iterator<Item = &'a str>) {
-        let Relation { topic, value, .. } = &source.relation;
+        let Relation { topic, value, other_names, .. } = &source.relation;
         let reads_all = used_columns(source).count() == value.columns.len();
         let is_column = |at: usize, name: &str| {
             value.columns.iter().cycle().skip(at).take(value.columns.len()).any(|it| it.0 == name)
         };
         for (at, name) in names.enumerate() {
-            let matters = reads_all || used_columns(source).any(|(own, _)| own.eq_ignore_ascii_case(name));
+            let matters = reads_all || other_names.iter().any(|own| own.eq_ignore_ascii_case(name));
             if matters && !is_column(at, name) && self.warnings.len() < WARNINGS_MAX {
                 let name = name.chars().take(100).collect::<String>();
-                self.add(format!("Some records of {topic} have the field {name:?}, but no sample, so the result lacks it. To see it, select it by that name."));
+                self.add(format!("Some records of {topic} have the field {name:?}, but no sample, so the result lacks it. To read it, write source.{name:?}."));
             }
         }
     }

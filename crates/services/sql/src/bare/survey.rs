@@ -191,6 +191,7 @@ impl TopicSurvey {
             key,
             value,
             json_columns: Vec::new(),
+            other_names: Vec::new(),
             headers: Vec::new(),
             is_key_implicit: true,
             window: None,

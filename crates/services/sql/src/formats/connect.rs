@@ -156,6 +156,10 @@ pub(super) fn import(value: Value, schema: Option<&Schema>, to: &SqlType) -> Com
             };
             Value::Struct(fields.iter().map(field).collect::<Computed<_>>()?)
         }
+        (value @ Value::Struct(_), SqlType::Json { .. }) if let Some(schema) = schema => {
+            let own = sql_type(schema);
+            Value::String(own.json(&import(value, Some(schema), &own)?))
+        }
         (Value::Struct(all), SqlType::Struct(fields)) => {
             let own = schema.map(Schema::fields);
             let field = |(likely, (name, to)): (usize, &(String, SqlType))| {

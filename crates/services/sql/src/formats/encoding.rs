@@ -187,7 +187,10 @@ impl PartLayout {
 
     /// Gives the columns the types that a statement can declare.
     pub(crate) fn make_declarable(&mut self) {
-        self.columns.iter_mut().for_each(|(_, of)| *of = of.declarable());
+        // A `STRING` cannot read the Protobuf message that JSON stands for.
+        let is_message = |of: &SqlType| of.has_json() && self.encoding.format == RecordFormat::Protobuf;
+        let declarable = |of: &SqlType| if is_message(of) { SqlType::Struct(Vec::new()) } else { of.declarable() };
+        self.columns.iter_mut().for_each(|(_, of)| *of = of.with_leaves(&declarable));
     }
 
     /// Returns the schema that holds exactly these columns.

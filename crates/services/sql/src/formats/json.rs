@@ -19,6 +19,8 @@ pub(crate) struct JsonSurprises {
     /// A value is converted, such as a number to a text or a string to a number.
     pub(crate) has_other_kind: bool,
     pub(crate) has_wider_number: bool,
+    /// An integer is too large for a `DOUBLE` to hold it exactly.
+    pub(crate) has_rounded_integer: bool,
 }
 
 /// Reads one JSON value without spaces around it. Members that the type does not name are not converted.
@@ -80,7 +82,7 @@ pub(super) fn is_expected(json: &str, of: &SqlType) -> bool {
     match (json.as_bytes().first(), of) {
         (Some(b'n'), _) | (Some(b't' | b'f'), SqlType::Boolean) => true,
         (Some(b'"'), _) => of.is_text(),
-        (Some(b'-' | b'0'..=b'9'), SqlType::Double) => true,
+        (Some(b'-' | b'0'..=b'9'), SqlType::Double) => json.len() < 16 || json.contains('.'),
         (_, SqlType::BigInt) => json.len() < 19 && json.bytes().all(|byte| matches!(byte, b'-' | b'0'..=b'9')),
         _ => of.has_json(),
     }
@@ -100,6 +102,8 @@ impl JsonSurprises {
             SqlType::Array(of) => items(json).into_iter().flatten().for_each(|item| self.add(item, of)),
             SqlType::Map(_, of) => _ = each_member(json, |_, json| self.add(json, of)),
             _ if of.is_number() && !json.starts_with('"') => {
+                let is_rounded = |whole: i128| *of == SqlType::Double && whole as f64 as i128 != whole;
+                self.has_rounded_integer |= json.parse().is_ok_and(is_rounded);
                 self.has_wider_number |= plain_type(json).common(of).is_some_and(|wider| wider != *of);
             }
             _ => self.has_other_kind = true,

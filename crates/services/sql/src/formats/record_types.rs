@@ -9,6 +9,8 @@ use super::registry::{CodecError, SchemaStore};
 use crate::types::SqlType;
 use ottla_client::data::Part;
 use ottla_connector::Schema;
+use ottla_connector::convert::RECURSIVE_RECORD;
+use ottla_connector::data::{Field, Type};
 use ottla_schema::client::{SchemaId, read_message_path};
 use ottla_schema::protobuf::message_at;
 use std::sync::Arc;
@@ -69,7 +71,7 @@ impl RecordFrame {
         let schema = newest.filter(|it| encoding.format != RecordFormat::Avro || it.name == own.name).unwrap_or(own);
         let unnamed = || if latest.is_some() { String::new() } else { format!("{:?}", self.id) };
         let name = message.clone().or(schema.name.as_deref().map(str::to_owned)).unwrap_or_else(unnamed);
-        Ok(Some(RecordType { name, message, of: sql_type(&schema) }))
+        Ok(Some(RecordType { name, message, of: sql_type(&with_recursion_as_json(&schema, &[])) }))
     }
 
     fn described(
@@ -85,6 +87,26 @@ impl RecordFrame {
         let empty = encoding.reading_format().ok()?.reader(registered).ok()?.decode(&self.path).ok()?;
         Some(((!matches!(path[..], [] | [0])).then_some(name), empty.schema?))
     }
+}
+
+/// In the schema of a Protobuf message, a message within itself is a struct without fields. `outer` has the names around it.
+fn with_recursion_as_json(schema: &Schema, outer: &[&str]) -> Schema {
+    let within = [outer, schema.name.as_deref().as_slice()].concat();
+    let inner = |part: &Schema| Arc::new(with_recursion_as_json(part, &within));
+    let kind = match &schema.kind {
+        Type::Struct(fields)
+            if fields.is_empty() && schema.name.as_deref().is_some_and(|name| outer.contains(&name)) =>
+        {
+            return Schema::of(Type::String).named(RECURSIVE_RECORD);
+        }
+        Type::Struct(fields) => {
+            Type::Struct(fields.iter().map(|it| Field::new(&*it.name, inner(&it.schema))).collect())
+        }
+        Type::Array(items) => Type::Array(inner(items)),
+        Type::Map(keys, values) => Type::Map(keys.clone(), inner(values)),
+        plain => plain.clone(),
+    };
+    Schema { kind, ..schema.clone() }
 }
 
 impl EnvelopeTypes {

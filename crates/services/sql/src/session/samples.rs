@@ -9,8 +9,8 @@ use crate::error::{Checked, SqlError, suggestion};
 use crate::formats::{SchemaHeaders, Widening};
 use crate::plan::Purpose;
 use crate::stored::{QueryChains, TableHistories, unknown_gaps};
-use crate::syntax::may_divide_integers;
 use crate::syntax::tree::Identifier;
+use crate::syntax::{may_divide_integers, unqualified_names};
 use crate::types::SqlType;
 use ottla_client::admin::TopicDescription;
 use ottla_client::data::Part;
@@ -47,7 +47,7 @@ pub(super) struct StatementSamples {
 
 impl StatementSamples {
     pub(super) fn of(statement: &str) -> StatementSamples {
-        StatementSamples { text: statement.to_uppercase(), ..StatementSamples::default() }
+        StatementSamples { text: statement.to_owned(), ..StatementSamples::default() }
     }
 }
 
@@ -131,7 +131,8 @@ impl ClusterTopics {
         if is_complete || purpose == Purpose::Stored {
             return Ok(survey);
         }
-        let is_named = |name: &str| notes.text.contains(&name.to_uppercase());
+        let capitals = notes.text.to_uppercase();
+        let is_named = |name: &str| capitals.contains(&name.to_uppercase());
         let lacks_value = |survey: &TopicSurvey| survey.has_field(&is_named, |of| *of == SqlType::Null);
         let divides = may_divide_integers(&notes.text) && survey.has_field(&is_named, |of| *of == SqlType::BigInt);
         let is_short = offsets.0.iter().map(|(_, own)| own.end - own.start).sum::<i64>() <= CHECKED_RECORDS_MAX;
@@ -196,7 +197,10 @@ impl TopicCatalog for ClusterTopics {
             }
         };
         let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-        let relation = Relation { partitions, ..survey.relation(&topic.name, value, purpose, &*self.schemas)? };
+        let mut other_names = Vec::from_iter(unqualified_names(&self.samples.borrow().text));
+        other_names.retain(|name| purpose == Purpose::Bare && value.columns.iter().all(|(own, _)| own != name));
+        let relation =
+            Relation { partitions, other_names, ..survey.relation(&topic.name, value, purpose, &*self.schemas)? };
         check_relation(&relation, name.span).map(|()| Some(relation))
     }
 }

@@ -179,7 +179,10 @@ fn type_within_itself_is_json() {
     let json = with_values([&b"\0\0\0\0\x01{\"n\":1,\"next\":{\"n\":2,\"next\":{\"n\":3}}}"[..]]);
     json.register(1, Format::Json, r##"{"properties": {"n": {"type": "integer"}, "next": {"$ref": "#"}}}"##);
 
-    for bench in [avro, json] {
+    let protobuf = with_values([&b"\0\0\0\0\x01\0\x08\x01\x12\x06\x08\x02\x12\x02\x08\x03"[..]]);
+    protobuf.register(1, Format::Protobuf, r#"syntax = "proto3"; message R { int32 n = 1; R next = 2; }"#);
+
+    for bench in [avro, json, protobuf] {
         assert_eq!(bench.surveyed("SELECT n, next->'next'->>'n' FROM t"), "1|3");
         assert_eq!(bench.surveyed("SELECT n FROM t"), "1");
     }
@@ -200,4 +203,12 @@ fn name_means_the_field_with_its_spelling() {
 
     assert_eq!(bench.surveyed("SELECT e, E, k->>'v', k.v, k->V FROM t"), "kline|1|10|10|4, ping|NULL|7|7|NULL");
     assert_eq!(bench.surveyed("SELECT e, E FROM t ORDER BY e DESC LIMIT 1"), "ping|NULL");
+}
+
+#[test]
+fn integer_that_a_double_rounds_is_reported() {
+    let bench = with_values([&br#"{"n":9007199254740993}"#[..], br#"{"n":1.5}"#]);
+
+    let warnings = bench.with_samples(1, "SELECT MAX(n) FROM t").unwrap().warnings;
+    assert!(warnings[0].starts_with("The column n is a DOUBLE, which rounds"), "{warnings:?}");
 }
