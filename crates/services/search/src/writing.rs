@@ -6,7 +6,7 @@ use crate::export::OwnedHeader;
 use ottla_client::admin::{Authorized, LogOffsets, Operation};
 use ottla_client::consume::ReadRange;
 use ottla_client::data::Part;
-use ottla_client::{At, Client, Record, RequestError, Topic, TopicPartition};
+use ottla_client::{At, Client, Record, RequestError, Topic, TopicPartition, pipelined};
 use ottla_schema::Format;
 use ottla_schema::client::{SchemaId, UnrunRules, WriteContract, id_header, read_message_path};
 use ottla_wire::ErrorCode;
@@ -158,10 +158,14 @@ async fn newest_first(client: &Client, topic: &str) -> Result<Vec<(TopicPartitio
     let admin = client.admin();
     let led = admin.describe(Topic::named(topic)).await?.partitions.into_iter().filter(|it| it.leader.is_some());
     let partitions: Vec<_> = led.map(|it| TopicPartition::new(topic, it.partition)).collect();
-    let starts = admin.describe(LogOffsets::of(partitions.clone(), At::Earliest)).await?;
-    let ends = admin.describe(LogOffsets::of(partitions.clone(), At::Latest)).await?;
+    let wanted =
+        [At::Earliest, At::Latest, At::Newest].map(|at| admin.describe(LogOffsets::of(partitions.clone(), at)));
+    let mut found = pipelined(wanted).await.into_iter();
+    let mut next = || found.next().expect("each call has a result");
+    let starts = next()?;
+    let ends = next()?;
     // Brokers before Kafka 3.0 do not know their newest timestamps. Any partition with records serves then.
-    let newest = admin.describe(LogOffsets::of(partitions, At::Newest)).await.unwrap_or_default();
+    let newest = next().unwrap_or_default();
     let logs = starts
         .into_iter()
         .zip(ends)

@@ -8,9 +8,12 @@ use crate::failure::{Failure, While};
 use crate::output;
 use crate::when::now_ms;
 use ottla_client::admin::{Configs, PartitionDescription, Topics};
-use ottla_client::{Admin, TopicPartition, Wait};
+use ottla_client::{Admin, TopicPartition, Wait, pipelined};
 use ottla_java::pattern::Pattern;
 use reader::{ReplicaProblem, ReplicaReader};
+
+/// The partitions that are compared side by side. Each holds one fetch of every replica.
+const PARTITIONS_AT_ONCE: usize = 32;
 
 const REPAIR: &str = "Brokers repair damaged batches themselves if another replica has them; see `ottla health`. Otherwise decide \
     which replica is right: the one that was down for long usually is not. Save the other one's directory, remove that replica with \
@@ -66,18 +69,33 @@ fn verify_topics(arguments: &Arguments) -> Result<Vec<Result<(), ReplicaProblem>
     let text = &arguments.topics_include;
     let pattern = Pattern::new(text).during(|| format!("read {text:?} as a regular expression"))?;
     let admin = arguments.bootstrap.admin()?;
-    let mut outcomes = Vec::new();
+    let mut topics = Vec::new();
     for topic in admin.list(Topics::all()).wait()? {
-        if !pattern.matches(&topic.name).during(|| format!("match the topic {}", topic.name))? {
-            continue;
+        if pattern.matches(&topic.name).during(|| format!("match the topic {}", topic.name))? {
+            topics.push(topic);
         }
-        let settings = admin.describe(Configs::topic(&topic.name)).wait()?;
-        let policy = CleanupPolicy::of(|name| settings.iter().find(|it| it.name == name)?.value.as_deref());
-        for partition in &topic.partitions {
-            let name = TopicPartition::new(topic.name.as_str(), partition.partition);
-            let outcome = verify(&admin, &name, partition, &policy);
-            outcomes.push(outcome.inspect_err(|problem| output::line(format_args!("{name}: {problem}"))));
-        }
+    }
+    let mut policies = Vec::new();
+    for settings in pipelined(topics.iter().map(|topic| admin.describe(Configs::topic(&topic.name)))).wait() {
+        let settings = settings?;
+        policies.push(CleanupPolicy::of(|name| settings.iter().find(|it| it.name == name)?.value.as_deref()));
+    }
+    let mut partitions = Vec::new();
+    for (topic, policy) in topics.iter().zip(&policies) {
+        partitions
+            .extend(topic.partitions.iter().map(|it| (TopicPartition::new(&topic.name, it.partition), it, policy)));
+    }
+    let mut outcomes = Vec::new();
+    for some in partitions.chunks(PARTITIONS_AT_ONCE) {
+        std::thread::scope(|scope| {
+            let threads = Vec::from_iter(
+                some.iter().map(|(name, partition, policy)| scope.spawn(|| verify(&admin, name, partition, policy))),
+            );
+            for ((name, ..), thread) in some.iter().zip(threads) {
+                let outcome = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+                outcomes.push(outcome.inspect_err(|problem| output::line(format_args!("{name}: {problem}"))));
+            }
+        });
     }
     if outcomes.is_empty() { Err(Failure::new(format!("no topic matches {text:?}"))) } else { Ok(outcomes) }
 }
