@@ -7,6 +7,7 @@ use ottla_metadata::mirror::State;
 use ottla_mirror::overview::{MirrorView, TopicView};
 use ottla_mirror::settings::{Patterns, REGISTRY_URL, TOPICS_INCLUDE};
 use ottla_mirror::status::{Aborted, PartitionState, listed};
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 /// How long partitions may take to stop. One without a leader or with too few replicas takes for ever.
@@ -26,9 +27,9 @@ pub(super) const SCHEMAS_MAY_BE_MISSING: &str =
 pub(super) fn stop(target: &mut Target, view: &MirrorView, selected: &Patterns) -> Result<(), Failure> {
     let copies: Vec<&TopicView> = view.topics.iter().filter(|topic| topic.settings.state.is_copy()).collect();
     target.set_state(&copies, State::Stopping)?;
-    let is_meant = |name: &String| view.topics.binary_search_by(|topic| topic.name.cmp(name)).is_ok();
+    let meant = BTreeSet::from_iter(view.topics.iter().map(|topic| &topic.name));
     let left = |now: &MirrorView| -> Vec<String> {
-        let open = now.partitions().filter(|(place, it)| it.state != State::Stopped && is_meant(&place.topic));
+        let open = now.partitions().filter(|(place, it)| it.state != State::Stopped && meant.contains(&place.topic));
         open.map(|(place, _)| place.to_string()).collect()
     };
     let left = left(&target.view_until(&view.mirror.name, selected, STOPPED_WITHIN, &|now| left(now).is_empty())?);

@@ -206,7 +206,7 @@ impl<'c> Merge<'c> {
             }
             None => partition.fetch(self.fetcher, bytes_max)?,
         };
-        if self.prefetch.is_none() && self.ahead_bytes() <= AHEAD_BYTES_MAX / 2 {
+        if self.prefetch.is_none() && self.ahead_bytes() <= self.ahead_bytes_max() / 2 {
             self.request((at + 1) % self.partitions.len(), 0);
         }
         Ok(step)
@@ -214,6 +214,11 @@ impl<'c> Merge<'c> {
 
     fn ahead_bytes(&self) -> usize {
         self.partitions.iter().filter_map(|partition| Some(partition.ahead.as_ref()?.bytes)).sum()
+    }
+
+    /// What is ahead gets the memory that the open batches leave, but enough to fetch for many partitions at once.
+    fn ahead_bytes_max(&self) -> usize {
+        HELD_BYTES_MAX.saturating_sub(self.held_bytes()).clamp(ROUND_BYTES / 2, AHEAD_BYTES_MAX)
     }
 
     /// Returns the part of a round for each partition that has offsets left.
@@ -229,7 +234,7 @@ impl<'c> Merge<'c> {
     /// Begins a fetch for the partitions from `first` on, as far as they fit. The first gets `first_bytes` or more.
     fn request(&mut self, first: usize, first_bytes: usize) {
         let share = self.share_bytes();
-        let mut room = AHEAD_BYTES_MAX.saturating_sub(self.ahead_bytes());
+        let mut room = self.ahead_bytes_max().saturating_sub(self.ahead_bytes());
         let mut wanted = Vec::new();
         for at in (first..self.partitions.len()).chain(0..first) {
             let partition = &self.partitions[at];

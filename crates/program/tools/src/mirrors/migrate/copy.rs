@@ -15,6 +15,7 @@ use ottla_mirror::plan::switch::LAG_MAX;
 use ottla_mirror::query;
 use ottla_mirror::settings::{ADOPT_EMPTY, FILE_TOPICS, Rules, TOPICS_INCLUDE};
 use ottla_mirror::status::{SyncReport, listed};
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 /// The pause between two looks at the copy.
@@ -152,7 +153,8 @@ pub(super) fn missing(job: &Job, view: &MirrorView) -> Result<Vec<String>, Failu
     let topics = job.source.list(Topics::all().without_internal()).wait().map_err(|error| of_source(&error))?;
     let mut names: Vec<String> = topics.into_iter().map(|topic| topic.name).collect();
     names.retain(|name| job.selected.matches(name) && rules.copies_topic(name) && !rules.switched.contains(name));
-    names.retain(|name| view.topics.binary_search_by(|topic| topic.name.cmp(name)).is_err());
+    let copied = BTreeSet::from_iter(view.topics.iter().map(|topic| &topic.name));
+    names.retain(|name| !copied.contains(name));
     let why = "They are new, or the mirror's login may not see them, or they are mirrors of this cluster's topics.";
     Ok(Vec::from_iter(
         (!names.is_empty()).then(|| format!("These topics of the source are not copied: {}. {why}", listed(names))),
