@@ -1,5 +1,5 @@
 //! A relay that counts round trips. It holds all responses until each request has one and the client has stopped sending.
-//! So requests that do not wait for each other count once, however fast the machine is.
+//! So requests that do not wait for each other count once, unless the client pauses between them for a whole silence.
 
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -8,9 +8,9 @@ use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// The silence after which the responses are released. A client that is preempted for longer costs one round trip more.
-const QUIET: Duration = Duration::from_millis(3);
-/// The same while a request has no response, because a broker may hold a fetch.
+/// The silence after which the responses are released, unless a count has another.
+pub(super) const QUIET: Duration = Duration::from_millis(3);
+/// The further silence while a request has no response, because a broker may hold a fetch.
 const QUIET_WHILE_HELD: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -25,6 +25,7 @@ pub(super) struct Lockstep(Arc<Mutex<Traffic>>);
 
 struct Traffic {
     round_trips: usize,
+    quiet: Duration,
     last_activity: Instant,
     /// The requests without a response, by the port of their connection to the server.
     open: BTreeMap<u16, usize>,
@@ -33,8 +34,13 @@ struct Traffic {
 
 impl Lockstep {
     pub(super) fn start() -> Lockstep {
-        let traffic =
-            Traffic { round_trips: 0, last_activity: Instant::now(), open: BTreeMap::new(), held: Vec::new() };
+        let traffic = Traffic {
+            round_trips: 0,
+            quiet: QUIET,
+            last_activity: Instant::now(),
+            open: BTreeMap::new(),
+            held: Vec::new(),
+        };
         let traffic = Arc::new(Mutex::new(traffic));
         let weak = Arc::downgrade(&traffic);
         std::thread::spawn(move || {
@@ -47,8 +53,9 @@ impl Lockstep {
         Lockstep(traffic)
     }
 
-    /// Returns the round trips during `work`.
-    pub(super) fn count(&self, work: impl FnOnce()) -> usize {
+    /// Returns the round trips during `work`, of which each ends with a silence of `quiet`.
+    pub(super) fn count(&self, quiet: Duration, work: impl FnOnce()) -> usize {
+        self.0.lock().quiet = quiet;
         let before = self.0.lock().round_trips;
         work();
         self.0.lock().round_trips - before
@@ -101,7 +108,7 @@ impl Lockstep {
 
 impl Traffic {
     fn take_due(&mut self) -> Vec<(Arc<TcpStream>, Vec<u8>)> {
-        let quiet = if self.open.values().all(|open| *open == 0) { QUIET } else { QUIET_WHILE_HELD };
+        let quiet = if self.open.values().all(|open| *open == 0) { self.quiet } else { self.quiet + QUIET_WHILE_HELD };
         if self.held.is_empty() || self.last_activity.elapsed() < quiet {
             return Vec::new();
         }

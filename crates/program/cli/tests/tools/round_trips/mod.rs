@@ -1,12 +1,15 @@
 //! Round trips follow bytes and servers, not the number of partitions, topics, groups or subjects.
 //!
 //! Each command that lists or describes and each page of the console runs against 20 and against 200 objects of every kind.
+//! The counts go to `target/tmp/round-trips.txt`.
 
 mod lockstep;
 mod scene;
 
 use crate::PATIENCE;
 use crate::process::Server;
+use lockstep::QUIET;
+use ottla_client::{Client, NewRecord, Wait};
 use ottla_console::Console;
 use ottla_tools::common::READINGS;
 use scene::{FarCluster, WIDE};
@@ -14,13 +17,16 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, Output};
-use std::time::Instant;
+use std::time::Duration;
 
 const FEW: i32 = 20;
 const MANY: i32 = 200;
 /// The further round trips for the further 180 objects. A page holds 100 objects or more, and `health` has about twenty
 /// steps. One request for each object would be 180.
 const GROWTH_MAX: usize = 90;
+/// A client that is preempted, or a survey of the console, can only add to a count. So one that is too high is taken again
+/// with these silences. Requests in sequence count the same with any silence.
+const LONGER_QUIETS: [Duration; 3] = [Duration::from_millis(15), Duration::from_millis(60), Duration::from_millis(250)];
 
 /// The arguments that make a command read many objects. A command runs with each one whose first option its help has.
 const WIDENINGS: [&str; 13] = [
@@ -40,13 +46,14 @@ const WIDENINGS: [&str; 13] = [
 ];
 
 /// Commands that read or change many objects, but are not among those that list or describe.
-const OTHERS: [&str; 9] = [
+const OTHERS: [&str; 10] = [
     "consume wide",
     "consume wide --last 10",
     "consume wide --filter missing",
     "explain wide",
     "schemas list wide",
     "balance",
+    "replica-verification --topics-include wide",
     "backup --once --to ./backup",
     "consumer-groups --reset-offsets --all-groups --all-topics --to-earliest --execute",
     "migrate --compare --from {brokers} --bootstrap-server {other}",
@@ -73,16 +80,16 @@ impl Trial {
     }
 
     /// Returns the round trips of a command. `other` is the second cluster of a command that needs two.
-    fn command(&self, line: &str, other: &Server) -> usize {
+    fn command(&self, line: &str, other: &Server, quiet: Duration) -> usize {
         let line =
             line.replace("{brokers}", &self.cluster.brokers.to_string()).replace("{other}", &other.address.to_string());
-        self.cluster.lockstep.count(|| drop(typed(self.home.path(), &line)))
+        self.cluster.lockstep.count(quiet, || drop(typed(self.home.path(), &line)))
     }
 
     /// Returns the round trips until a page has its head.
-    fn page(&self, path: &str) -> usize {
+    fn page(&self, path: &str, quiet: Duration) -> usize {
         let address = self.cluster.console.url().trim_start_matches("http://").trim_end_matches('/');
-        self.cluster.lockstep.count(|| {
+        self.cluster.lockstep.count(quiet, || {
             let mut stream = TcpStream::connect(address).unwrap();
             stream.set_read_timeout(Some(PATIENCE)).unwrap();
             write!(stream, "GET {path} HTTP/1.1\r\nHost: {address}\r\n\r\n").unwrap();
@@ -132,17 +139,18 @@ fn round_trips_of_commands_and_pages_grow_only_by_pages_of_objects() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let [few, many] = [FEW, MANY].map(|count| Trial::start(&runtime, count));
     let other = Server::start_with(&[]);
+    let both = |count: &dyn Fn(&Trial, Duration) -> usize| {
+        let (small, first) = (count(&few, QUIET), count(&many, QUIET));
+        let again = |large, quiet| if large > small + GROWTH_MAX { count(&many, quiet) } else { large };
+        (small, LONGER_QUIETS.into_iter().fold(first, again))
+    };
     let mut counts = Vec::new();
     for line in command_lines(few.home.path()) {
-        counts.push((few.command(&line, &other), many.command(&line, &other), line));
+        let (small, large) = both(&|trial, quiet| trial.command(&line, &other, quiet));
+        counts.push((small, large, line));
     }
-    let begun = Instant::now();
     for path in page_paths() {
-        let (small, mut large) = (few.page(&path), many.page(&path));
-        // From the first page on, the console surveys the cluster now and then. That can only add to a count.
-        while large > small + GROWTH_MAX && begun.elapsed() < 2 * PATIENCE {
-            large = many.page(&path);
-        }
+        let (small, large) = both(&|trial, quiet| trial.page(&path, quiet));
         counts.push((small, large, path));
     }
     let lines = |is_shown: fn(usize, usize) -> bool| -> String {
@@ -150,6 +158,7 @@ fn round_trips_of_commands_and_pages_grow_only_by_pages_of_objects() {
         shown.map(|(small, large, what)| format!("{small:4} {large:4} {what}\n")).collect()
     };
     let all = lines(|_, large| large > 2);
+    std::fs::write(Path::new(env!("CARGO_TARGET_TMPDIR")).join("round-trips.txt"), &all).unwrap();
     for essential in
         ["consume wide\n", "{other}\n", "health \n", "--entity-type topics\n", "/schemas\n", "/topics/wide/records\n"]
     {
@@ -157,4 +166,24 @@ fn round_trips_of_commands_and_pages_grow_only_by_pages_of_objects() {
     }
     let grown = lines(|small, large| large > small + GROWTH_MAX);
     assert!(grown.is_empty(), "the round trips with {FEW} and with {MANY} objects:\n{grown}");
+}
+
+/// A leader sends a batch above its partition's share of a fetch only for the first partition.
+#[test]
+fn consume_merges_batches_of_all_sizes_by_time() {
+    let server = Server::start_with(&[]);
+    crate::said(&server, "topics", &["--create", "--topic", WIDE, "--partitions", &MANY.to_string()]);
+    let producer = Client::connect(&server.address.to_string()).wait().unwrap().producer().start().wait().unwrap();
+    let now = jiff::Timestamp::now().as_millisecond();
+    let padding = |number: i32| " ".repeat(if number % 31 == 0 { 150_000 } else { number as usize % 7 * 1_000 });
+    let line = |number: i32| format!("{number}{}", padding(number));
+    for round in 0..4 {
+        let record = |number| {
+            NewRecord::to(WIDE).partition(number % MANY).timestamp(now + i64::from(number)).value(line(number))
+        };
+        producer.send_all(&Vec::from_iter((round * MANY..(round + 1) * MANY).map(record))).wait().unwrap();
+    }
+    let printed = crate::said(&server, "consume", &[WIDE, "--format", "raw"]);
+    let numbers: Vec<i32> = printed.lines().map(|line| line.trim().parse().unwrap()).collect();
+    assert_eq!(numbers, Vec::from_iter(0..4 * MANY));
 }
