@@ -27,7 +27,7 @@ pub trait PayloadReader: Send {
     fn schema(&mut self, message: Option<&str>) -> Mapped<Option<Arc<Schema>>>;
 
     /// Allows it to return null for the fields that have `true` at their position, if that is faster.
-    fn leave_out(&mut self, fields: Vec<bool>);
+    fn leave_out(&mut self, _fields: Vec<bool>) {}
 
     /// Reads all that follows the id of the schema.
     fn decode(&mut self, bytes: &[u8]) -> Mapped<Data>;
