@@ -13,6 +13,9 @@ const WORK_PER_STEP: usize = 256;
 /// A query takes its memory from that of the process in multiples of this. The first one is free, so a small query always runs.
 const SHARE_BYTES: usize = 1 << 20;
 
+/// The entry of a row in the index of a store, and its change that waits in the cache.
+const STORED_ROW_OVERHEAD_BYTES: usize = 640;
+
 /// The bytes that all queries of the process have taken.
 static PROCESS_BYTES: AtomicUsize = AtomicUsize::new(0);
 
@@ -55,6 +58,12 @@ impl QueryBudget {
     pub(crate) fn within(limits: MemoryLimits, stop: Option<StopCheck>) -> QueryBudget {
         let [share, held, passing, work] = Default::default();
         QueryBudget { limits, share, held, passing, work, stop, exceeded: OnceLock::new() }
+    }
+
+    /// Returns the memory of the stores of a topology that their own estimate lacks. Only a query that shares the process of a
+    /// server is charged for it. Elsewhere, the setting keeps admitting the queries for which its value was chosen.
+    pub(crate) fn store_overhead(&self, rows: usize) -> usize {
+        if self.limits.process_bytes == usize::MAX { 0 } else { rows * STORED_ROW_OVERHEAD_BYTES }
     }
 
     /// Charges bytes that stay until they are released.

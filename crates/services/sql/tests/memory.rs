@@ -3,13 +3,17 @@
 
 use ottla_client::{Client, NewRecord, Topic};
 use ottla_net::http::{Method, StatusCode};
-use ottla_sql::{ConnectApi, ResultColumn, ResultSink, SqlEndpoints, SqlSession, Value, parse};
+use ottla_sql::{
+    ConnectApi, QueryGate, QueryTimeout, ResultColumn, ResultSink, SqlEndpoints, SqlSession, Value, parse,
+};
 use ottla_testing::Broker;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
+use std::future::pending;
 use std::ops::ControlFlow;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 const BUDGET_BYTES: usize = 2 << 20;
 /// For the plan, the readers of records, and the row at hand.
@@ -36,6 +40,9 @@ const STATEMENTS: &[&str] = &[
     "SELECT (SELECT MAX(id) FROM t b WHERE a.name = b.name AND a.id <= b.id) FROM t a",
     "SELECT name FROM t AS OF NOW",
     "SELECT n FROM t, UNNEST(GENERATE_SERIES(1, 1000)) n ORDER BY n",
+    "SELECT id, COUNT(*) FROM t WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY id",
+    "SELECT id, COUNT(*) FROM t WINDOW SESSION (1 HOUR) GROUP BY id",
+    "SELECT id, COUNT(*) FROM t GROUP BY id EMIT CHANGES",
 ];
 
 static LIVE_BYTES: AtomicUsize = AtomicUsize::new(0);
@@ -115,9 +122,9 @@ impl ResultSink for Nowhere {
 }
 
 /// Returns the most bytes that a statement has had at one time, and its error.
-fn measured(client: &Client, statement: &str) -> (usize, Option<String>) {
+async fn measured(gate: &QueryGate, client: &Client, statement: &str) -> (usize, Option<String>) {
     let (client, connect) = (client.clone(), Box::new(Nowhere));
-    let mut session = SqlSession::new(SqlEndpoints {
+    let session = SqlSession::new(SqlEndpoints {
         client,
         registry: None,
         registry_url: None,
@@ -126,12 +133,14 @@ fn measured(client: &Client, statement: &str) -> (usize, Option<String>) {
         protection: None,
     });
     let script = format!("SET 'select.memory.max.bytes'='{BUDGET_BYTES}'; {statement}");
-    let before = LIVE_BYTES.load(Relaxed);
-    PEAK_BYTES.store(before, Relaxed);
-    IS_QUERY.set(true);
-    let outcome = parse(&script).and_then(|all| all.iter().try_for_each(|it| session.execute(it, &mut Nowhere)));
-    IS_QUERY.set(false);
-    (PEAK_BYTES.load(Relaxed) - before, outcome.err().map(|error| error.to_string()))
+    let work = move |mut session: SqlSession, _| {
+        let before = LIVE_BYTES.load(Relaxed);
+        PEAK_BYTES.store(before, Relaxed);
+        IS_QUERY.set(true);
+        let outcome = parse(&script).and_then(|all| all.iter().try_for_each(|it| session.execute(it, &mut Nowhere)));
+        (PEAK_BYTES.load(Relaxed) - before, outcome.err().map(|error| error.to_string()))
+    };
+    gate.run(session, QueryTimeout { time_max: Duration::from_secs(3600), advice: "" }, pending(), work).await.unwrap()
 }
 
 #[tokio::test]
@@ -146,16 +155,14 @@ async fn no_statement_allocates_more_than_its_budget() {
     }
     producer.flush().await.unwrap();
 
-    let measure = move || {
-        // The first statement also opens the connections.
-        assert_eq!(measured(&client, "SELECT COUNT(*) FROM t").1, None);
-        Vec::from_iter(STATEMENTS.iter().map(|statement| (statement, measured(&client, statement))))
-    };
-    let mut wrong = tokio::task::spawn_blocking(measure).await.unwrap();
+    let gate = QueryGate::new("query", 1, Duration::ZERO);
+    // The first statement also opens the connections.
+    assert_eq!(measured(&gate, &client, "SELECT COUNT(*) FROM t").await.1, None);
 
-    wrong.iter().for_each(|it| println!("{} {}", it.1.0, it.0));
-    wrong.retain(|(_, (peak, error))| {
-        *peak > BUDGET_BYTES + FIXED_BYTES || !error.iter().any(|it| it.contains("bytes of memory"))
-    });
-    assert!(wrong.is_empty(), "{wrong:?}");
+    for statement in STATEMENTS {
+        let (peak, error) = measured(&gate, &client, statement).await;
+
+        assert!(error.as_ref().is_some_and(|it| it.contains("bytes of memory")), "{statement}: {error:?}");
+        assert!((BUDGET_BYTES / 3..BUDGET_BYTES + FIXED_BYTES).contains(&peak), "{statement} has taken {peak} bytes");
+    }
 }

@@ -52,6 +52,11 @@ impl InProcess {
         self.task.cx.dropped.get()
     }
 
+    /// Returns the number of rows in all stores.
+    pub fn stored_rows(&self) -> usize {
+        self.task.stores.iter().map(|store| store.changed_rows()).sum()
+    }
+
     /// Estimates the bytes that all stores take.
     pub fn memory(&self) -> usize {
         self.task.stores.iter().map(|store| store.uncommitted()).sum()

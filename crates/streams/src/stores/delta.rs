@@ -218,6 +218,10 @@ impl Delta {
         merged.into_iter().flatten()
     }
 
+    pub(super) fn changed_rows(&self) -> usize {
+        self.changed.len()
+    }
+
     /// Returns the memory that the uncommitted changes take.
     pub(super) fn bytes(&self) -> usize {
         self.bytes

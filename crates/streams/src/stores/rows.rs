@@ -298,6 +298,11 @@ impl Store {
         self.rows.borrow().waiting()
     }
 
+    /// Returns the number of rows that have changed since the last commit.
+    pub(crate) fn changed_rows(&self) -> usize {
+        self.rows.borrow().changed_rows()
+    }
+
     /// Returns the memory that the changes since the last commit take.
     pub(crate) fn uncommitted(&self) -> usize {
         self.rows.borrow().bytes()

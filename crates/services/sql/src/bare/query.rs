@@ -163,6 +163,7 @@ impl BareQuery {
         let outcome = work(&mut self.operators);
         budget.release(self.held_bytes);
         self.held_bytes = self.table_bytes + self.deletions.bytes + self.operators.memory();
+        self.held_bytes += budget.store_overhead(self.operators.stored_rows());
         budget.hold(self.held_bytes)?;
         outcome.map_err(failed)
     }

@@ -1,7 +1,7 @@
 //! What a query may cost: its budget of memory and time, and the state of `COUNT_DISTINCT`.
 
 use super::bench::TestBench;
-use crate::budget::QueryBudget;
+use crate::budget::{MemoryLimits, QueryBudget};
 use crate::stored::StoredQuery;
 use ottla_connector::Value;
 use std::sync::Arc;
@@ -46,6 +46,17 @@ fn exceeded_budget_is_not_taken_for_a_bad_record() {
     bench.run_all("SET 'errors.tolerance'='all'; SET 'errors.as.null'='true'");
 
     assert!(bench.select_within("SELECT LEN(REPEAT('x', 30000)) FROM n", QueryBudget::new(20_000, None)).is_err());
+}
+
+#[test]
+fn query_fails_if_the_process_has_no_memory_left_for_it() {
+    let bench = numbers();
+    let budget = || QueryBudget::within(MemoryLimits { query_bytes: usize::MAX, process_bytes: 0 }, None);
+
+    let error = bench.select_within("SELECT REPEAT('x', 5000) FROM n ORDER BY x", budget()).err();
+
+    assert!(error.is_some_and(|error| error.to_string().starts_with("the queries of this server need more")));
+    assert!(bench.select_within("SELECT x FROM n ORDER BY x", budget()).is_ok());
 }
 
 #[test]
