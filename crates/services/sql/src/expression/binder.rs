@@ -60,7 +60,7 @@ impl<'a> Binder<'a> {
             TermForm::Call(name) => self.call(name, &term.operands, term.span)?,
             TermForm::Aggregate(name, clauses) => self.aggregate(name, clauses, term)?,
             TermForm::Over(clause) => self.over(clause, term)?,
-            TermForm::Scalar(select) | TermForm::Exists(select) | TermForm::InQuery(select) => {
+            TermForm::Scalar(select) | TermForm::Exists(select) | TermForm::InQuery(select, _) => {
                 self.subquery(select, term)?
             }
             TermForm::Interval { months, ms } => super::spellings::interval(*months, *ms, term.span),
@@ -201,7 +201,7 @@ impl<'a> Binder<'a> {
             | TermForm::Over(_)
             | TermForm::Scalar(_)
             | TermForm::Exists(_)
-            | TermForm::InQuery(_)
+            | TermForm::InQuery(..)
             | TermForm::Interval { .. }
             | TermForm::Arithmetic(_)
             | TermForm::Concatenation

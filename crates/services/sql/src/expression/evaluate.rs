@@ -306,7 +306,7 @@ impl<'a> Bindings<'a> {
 }
 
 impl Comparison {
-    fn allows(self, order: Ordering) -> bool {
+    pub(super) fn allows(self, order: Ordering) -> bool {
         match self {
             Comparison::Equal => order.is_eq(),
             Comparison::NotEqual => order.is_ne(),

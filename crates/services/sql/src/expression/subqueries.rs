@@ -6,8 +6,8 @@ use super::binder::Binder;
 use super::coercions::comparable;
 use super::{ColumnScope, Expression, Operator};
 use crate::error::{Checked, Span, SqlError};
-use crate::syntax::tree::{Select, Term, TermForm};
-use crate::types::{Computed, RowKey, SqlType, bad, is_same};
+use crate::syntax::tree::{Comparison, Select, Term, TermForm};
+use crate::types::{Computed, RowKey, SqlType, bad, compare, is_same};
 use ottla_connector::Value;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
@@ -17,8 +17,8 @@ use std::sync::{Arc, OnceLock};
 pub(crate) enum SubqueryUse {
     Scalar,
     Exists,
-    /// The operands behind the keys are the values that are looked for.
-    In,
+    /// Whether the operands behind the keys compare so with any row. Only an equality can have several.
+    Any(Comparison),
     /// A struct with the aggregates of a subquery that has no `GROUP BY`. These are their results for no rows.
     Aggregates(Value),
 }
@@ -81,13 +81,20 @@ impl SubqueryResult {
 
     /// Adds a row of the subquery. Returns the number of entries that the table has gained.
     pub(crate) fn insert(&self, rows: &mut SubqueryRows, mut row: Vec<Value>) -> Checked<usize> {
-        if self.usage == SubqueryUse::In {
+        if let SubqueryUse::Any(comparison) = self.usage {
             let key = RowKey(row.drain(..self.keys).collect());
             // The two sets of a key take about the memory of two entries.
             let of_key = 2 * usize::from(!rows.members.contains_key(&key));
             let SubqueryMembers { complete, with_nulls } = rows.members.entry(key).or_default();
             let own = if row.contains(&Value::Null) { with_nulls } else { complete };
-            return Ok(of_key + usize::from(own.insert(RowKey(row))));
+            let is_new = own.insert(RowKey(row));
+            // Any other comparison holds for some row only if it holds for the least or for the greatest one.
+            if comparison != Comparison::Equal && own.len() > 2 {
+                let extremes = [own.iter().min(), own.iter().max()].map(Option::<&RowKey>::cloned);
+                *own = extremes.into_iter().flatten().collect();
+                return Ok(0);
+            }
+            return Ok(of_key + usize::from(is_new));
         }
         let value = row.drain(self.keys..).next().unwrap_or_default();
         match rows.values.entry(RowKey(row)) {
@@ -101,22 +108,29 @@ impl SubqueryResult {
     /// Returns the value of the expression with these operands.
     pub(super) fn value(&self, mut operands: Vec<Value>) -> Computed<Value> {
         let rows = self.rows.get().expect("a subquery runs before the query around it");
-        if self.usage == SubqueryUse::In {
+        if let SubqueryUse::Any(comparison) = self.usage {
             let members = rows.members.get(&RowKey(operands.drain(..self.keys).collect()));
-            return Ok(members.map_or(Some(false), |it| it.has(&RowKey(operands))).map_or(Value::Null, Value::Boolean));
+            return Ok(members
+                .map_or(Some(false), |it| it.has(&RowKey(operands), comparison))
+                .map_or(Value::Null, Value::Boolean));
         }
         match (&self.usage, rows.values.get(&RowKey(operands))) {
             (SubqueryUse::Exists, found) => Ok(Value::Boolean(found.is_some())),
             (_, Some(value)) => value.clone().ok_or_else(|| bad("a subquery has more than one row")),
             (SubqueryUse::Aggregates(of_no_rows), None) => Ok(of_no_rows.clone()),
-            (SubqueryUse::Scalar | SubqueryUse::In, None) => Ok(Value::Null),
+            (SubqueryUse::Scalar | SubqueryUse::Any(_), None) => Ok(Value::Null),
         }
     }
 }
 
 impl SubqueryMembers {
     /// Returns None if no row is equal, but one differs only where a value is null.
-    fn has(&self, wanted: &RowKey) -> Option<bool> {
+    fn has(&self, wanted: &RowKey, comparison: Comparison) -> Option<bool> {
+        if comparison != Comparison::Equal {
+            let value = wanted.0.first().filter(|value| **value != Value::Null)?;
+            let holds = self.complete.iter().any(|row| comparison.allows(compare(value, &row.0[0])));
+            return (holds || self.with_nulls.is_empty()).then_some(holds);
+        }
         if self.complete.contains(wanted) {
             return Some(true);
         }
@@ -151,8 +165,10 @@ impl<'a> Binder<'a> {
         let planner = self.finite_only(select.span, "a subquery", "store it as a table, and join that")?;
         let (usage, wanted) = match (&term.form, &term.operands[..]) {
             (TermForm::Exists(_), none) => (SubqueryUse::Exists, none),
-            (TermForm::InQuery(_), [Term { form: TermForm::Row, operands, .. }]) => (SubqueryUse::In, &operands[..]),
-            (TermForm::InQuery(_), one) => (SubqueryUse::In, one),
+            (TermForm::InQuery(_, Comparison::Equal), [Term { form: TermForm::Row, operands, .. }]) => {
+                (SubqueryUse::Any(Comparison::Equal), &operands[..])
+            }
+            (TermForm::InQuery(_, comparison), one) => (SubqueryUse::Any(*comparison), one),
             (_, none) => (SubqueryUse::Scalar, none),
         };
         let wanted = wanted.iter().map(|value| self.bind(value)).collect::<Checked<_>>()?;

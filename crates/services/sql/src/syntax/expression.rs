@@ -122,7 +122,7 @@ impl<'a> SqlParser<'a> {
     /// Parses the query or the array behind `= ANY (`.
     fn equals_any(&mut self, operands: &mut Vec<Term>) -> Checked<TermForm> {
         if self.sees_query() {
-            return Ok(TermForm::InQuery(self.subquery()?));
+            return Ok(TermForm::InQuery(self.subquery()?, Comparison::Equal));
         }
         operands.push(self.term()?);
         self.require(")").map(|()| call_of("EQUALS_ANY", operands[0].span))
@@ -131,8 +131,7 @@ impl<'a> SqlParser<'a> {
     /// Parses a comparison, `BETWEEN`, `IN` or `LIKE`, if one follows the first operand.
     fn relation(&mut self, operands: &mut Vec<Term>) -> Checked<Option<TermForm>> {
         Ok(Some(if let Some(comparison) = self.choice(&COMPARISONS) {
-            operands.push(self.concatenation()?);
-            TermForm::Comparison(comparison)
+            self.compared(comparison, operands)?
         } else if self.takes("BETWEEN") {
             operands.push(self.concatenation()?);
             self.require("AND")?;
@@ -141,7 +140,7 @@ impl<'a> SqlParser<'a> {
         } else if self.takes("IN") {
             self.require("(")?;
             if self.sees_query() {
-                return Ok(Some(TermForm::InQuery(self.subquery()?)));
+                return Ok(Some(TermForm::InQuery(self.subquery()?, Comparison::Equal)));
             }
             operands.extend(self.list(Self::term)?);
             self.require(")").map(|()| TermForm::In)?
@@ -150,6 +149,29 @@ impl<'a> SqlParser<'a> {
         } else {
             return Ok(None);
         }))
+    }
+
+    /// Parses what follows the sign of a comparison. It holds for `ALL` rows of a query unless its opposite holds for any.
+    fn compared(&mut self, comparison: Comparison, operands: &mut Vec<Term>) -> Checked<TermForm> {
+        use Comparison::{Equal, Greater, GreaterOrEqual, Less, LessOrEqual, NotEqual};
+        let Some(is_all) = self.choice(&[("ANY (", false), ("SOME (", false), ("ALL (", true)]) else {
+            operands.push(self.concatenation()?);
+            return Ok(TermForm::Comparison(comparison));
+        };
+        if !is_all {
+            return Ok(TermForm::InQuery(self.subquery()?, comparison));
+        }
+        let opposite = match comparison {
+            Equal => NotEqual,
+            NotEqual => Equal,
+            Less => GreaterOrEqual,
+            LessOrEqual => Greater,
+            Greater => LessOrEqual,
+            GreaterOrEqual => Less,
+        };
+        let (start, any) = (operands[0].span, TermForm::InQuery(self.subquery()?, opposite));
+        *operands = vec![self.made(any, std::mem::take(operands), start)?];
+        Ok(TermForm::Not)
     }
 
     fn like(&mut self, operands: &mut Vec<Term>) -> Checked<TermForm> {

@@ -53,6 +53,9 @@ impl SqlParser<'_> {
         let function = self.identifier()?;
         self.require("(")?;
         let mut arguments = self.list_until(")", Self::term)?;
+        if self.sees("WITH ORDINALITY") {
+            return Err(self.span().unsupported("WITH ORDINALITY"));
+        }
         let own = function.name();
         let term = match own.as_str() {
             "UNNEST" if arguments.len() == 1 => arguments.remove(0),

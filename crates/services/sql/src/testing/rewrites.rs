@@ -98,7 +98,7 @@ impl QueryWriter {
         let (wanted, member) = (self.column(outer), self.column(&own));
         match self.below(4) {
             0 => format!("{} (SELECT 1 {rest})", self.one_of(&["EXISTS", "NOT EXISTS"])),
-            1 => format!("{wanted} {} (SELECT {member} {rest})", self.one_of(&["IN", "NOT IN"])),
+            1 => format!("{wanted} {} (SELECT {member} {rest})", self.one_of(&["IN", "NOT IN", "> ANY", "<= ALL"])),
             2 => format!("{wanted} = (SELECT {}({member}) {rest})", self.one_of(&["COUNT", "MAX", "SUM"])),
             _ => format!("{wanted} >= (SELECT {member} {rest} ORDER BY 1 LIMIT 1)"),
         }

@@ -5,7 +5,7 @@ use super::ordering::{ResultOrder, output_position};
 use super::planner::FinitePlanner;
 use crate::bare::ResultColumn;
 use crate::error::{Checked, Span, SqlError};
-use crate::expression::{Binder, ColumnScope, Expression, Operator};
+use crate::expression::{Binder, ColumnScope, Expression, OUTER_COLUMNS, Operator};
 use crate::finite::operators::{RowOperator, RowStep};
 use crate::plan::{Grouping, OutputColumn, Projector, Purpose, check_running, check_single_row, group_keys, plan};
 use crate::syntax::tree::{Identifier, Select, SelectItem, SourceRows, Term, TermForm};
@@ -48,6 +48,7 @@ impl FinitePlanner<'_> {
         let mut condition = |term: &Option<Term>| term.as_ref().map(|term| binder.condition(term)).transpose();
         let filter = condition(&select.filter)?.map_or(Vec::new(), |filter| filter.tests());
         let having = condition(&select.having)?;
+        filter.iter().chain(&having).chain(values.iter().map(|it| &it.value)).try_for_each(check_own_aggregates)?;
         let has_aggregates = values.iter().any(|it| it.value.find(&Expression::is_aggregate).is_some());
         let is_grouped = has_aggregates || having.is_some() || !select.group_by.is_empty();
         let grouping = is_grouped.then(|| self.grouping(select, &scope, &mut binder)).transpose()?;
@@ -166,6 +167,14 @@ fn without_all<'a>(select: &'a Select, scope: &ColumnScope) -> std::borrow::Cow<
         select.to_mut().items[0] = SelectItem::One(column, None);
     }
     select
+}
+
+/// In standard SQL, such an aggregate belongs to the groups of the outer query.
+fn check_own_aggregates(expression: &Expression) -> Checked<()> {
+    let is_of_outer = |part: &Expression| part.is_aggregate() && part.columns().iter().min() >= Some(&OUTER_COLUMNS);
+    let refusal =
+        |call: &Expression| call.span.unsupported("an aggregate of only the outer query's columns within a subquery");
+    expression.find(&is_of_outer).map(refusal).map_or(Ok(()), Err)
 }
 
 fn hidden_item(term: &Term, number: usize) -> SelectItem {

@@ -27,9 +27,6 @@ impl FinitePlanner<'_> {
             },
         };
         for clause in &select.joins {
-            if matches!(clause.source.rows, SourceRows::Unnest(..)) && clause.kind != JoinKind::Inner {
-                return Err(clause.source.name.span.unsupported("an outer join with UNNEST"));
-            }
             let left = scope.clone();
             let input = self.input(&clause.source, &mut scope)?;
             let on = Binder::new(&scope, &self.types, self.rules()).condition(&clause.on)?;
@@ -37,6 +34,14 @@ impl FinitePlanner<'_> {
             let mut conditions = on.tests();
             for name in clause.using.iter().rev() {
                 conditions.push(merge_columns(name, clause.kind, &left, &mut scope)?);
+            }
+            let is_plain = clause.kind == JoinKind::Inner || clause.kind == JoinKind::Left && conditions.is_empty();
+            if matches!(input, FromInput::Unnest(_)) && !is_plain {
+                return Err(clause
+                    .source
+                    .name
+                    .span
+                    .unsupported("an outer join with UNNEST, other than LEFT JOIN … ON TRUE,"));
             }
             from.joins.push(FromJoin { kind: clause.kind, input, conditions });
         }

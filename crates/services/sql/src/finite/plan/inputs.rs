@@ -2,9 +2,11 @@
 
 use super::planner::FinitePlanner;
 use crate::error::Checked;
-use crate::expression::Expression;
+use crate::expression::{Expression, Operator};
 use crate::finite::operators::{RowOperator, RowStep};
 use crate::syntax::tree::JoinKind;
+use crate::types::SqlType;
+use ottla_connector::Value;
 
 /// The sources of a query. Its row has their values, one behind the other.
 pub(super) struct FromClause {
@@ -40,6 +42,14 @@ impl FinitePlanner<'_> {
         let mut rows = from.first;
         for FromJoin { kind, input, conditions } in from.joins {
             rows = match input {
+                // The shorter array is filled up with nulls, so one with a single item keeps each row.
+                FromInput::Unnest(array) if kind == JoinKind::Left => {
+                    let single = Value::Array(vec![Value::Null]);
+                    let single =
+                        Expression::leaf(Operator::Constant(single), SqlType::array(SqlType::Null), array.span);
+                    let used = (0..=rows.width()).collect();
+                    self.step(rows, RowStep::Explode(vec![array, single]))?.then(RowStep::Pick(used))
+                }
                 FromInput::Unnest(array) => self.filter(self.step(rows, RowStep::Explode(vec![array]))?, conditions)?,
                 FromInput::Rows(right) => {
                     self.join([rows, right], kind, conditions, if is_inner { &filter } else { &[] })?

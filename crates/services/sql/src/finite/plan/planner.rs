@@ -134,7 +134,8 @@ impl<'a> FinitePlanner<'a> {
         }
         let visible = self.named.borrow().len();
         let planned = select.with.iter().try_for_each(|named| {
-            let query = self.query(&named.select)?;
+            let query =
+                self.query(&named.select).map_err(|error| if outer.is_some() { error.in_subquery() } else { error })?;
             self.named.borrow_mut().push((named.name.name(), query.into()));
             Ok(())
         });

@@ -16,7 +16,7 @@ use crate::expression::{
 };
 use crate::finite::operators::{RowOperator, RowStep};
 use crate::plan::{Grouping, OutputColumn};
-use crate::syntax::tree::{Comparison, JoinKind, Select};
+use crate::syntax::tree::{JoinKind, Select};
 use crate::types::SqlType;
 use ottla_connector::Value;
 use std::collections::BTreeMap;
@@ -47,10 +47,10 @@ impl SubqueryPlanner for FinitePlanner<'_> {
         let mut block = self.bound(select, Some(outer))?;
         let types: Vec<SqlType> = block.columns.iter().map(|column| column.of.clone()).collect();
         let of = match (&usage, &types[..]) {
-            (SubqueryUse::In, _) if types.len() != wanted.len() => {
+            (SubqueryUse::Any(_), _) if types.len() != wanted.len() => {
                 return Err(span.error("this subquery must have one column for each value before IN"));
             }
-            (SubqueryUse::Exists | SubqueryUse::In, _) => SqlType::Boolean,
+            (SubqueryUse::Exists | SubqueryUse::Any(_), _) => SqlType::Boolean,
             (_, [of]) => of.clone(),
             _ => return Err(span.error("this subquery must have one column")),
         };
@@ -155,16 +155,15 @@ impl FinitePlanner<'_> {
         let has_row = formulas.pop().expect("the condition stands behind the outputs");
         Ok(match usage {
             SubqueryUse::Exists => has_row,
-            SubqueryUse::In => {
-                let equal = |(value, member): (Expression, Expression)| {
-                    let (operator, operands) =
-                        (Operator::Comparison(Comparison::Equal), value.compared_with(member)?.into());
+            SubqueryUse::Any(comparison) => {
+                let compared = |(value, member): (Expression, Expression)| {
+                    let (operator, operands) = (Operator::Comparison(*comparison), value.compared_with(member)?.into());
                     Ok(Expression { operator, operands, of: SqlType::Boolean, span })
                 };
                 all_of(
                     [Ok(has_row)]
                         .into_iter()
-                        .chain(wanted.into_iter().zip(formulas).map(equal))
+                        .chain(wanted.into_iter().zip(formulas).map(compared))
                         .collect::<Checked<_>>()?,
                     span,
                 )
@@ -265,11 +264,6 @@ fn add_outer_rows(block: &mut BoundBlock) -> Checked<Vec<[Expression; 2]>> {
     }
     let mut used = BTreeMap::new();
     for expression in block.expressions_mut() {
-        let is_of_outer =
-            |part: &Expression| part.is_aggregate() && uses_outer(part) && part.is_within(&(OUTER_COLUMNS..usize::MAX));
-        if let Some(call) = expression.find(&is_of_outer) {
-            return Err(call.span.unsupported("an aggregate of only the outer query's columns within a subquery"));
-        }
         expression.replace(&mut |part| {
             used.extend(part.column().filter(|at| *at >= OUTER_COLUMNS).map(|at| (at, part.clone())));
             None

@@ -100,7 +100,7 @@ impl ConditionPusher {
             return None;
         }
         let mut test = test.clone();
-        test.replace(&mut |part| part.column().map(|at| Expression { of: part.of.clone(), ..value(at).clone() }));
+        test.replace(&mut |part| part.column().map(|at| value(at).clone().cast_to(&part.of)));
         Some(test)
     }
 

@@ -98,8 +98,8 @@ pub(crate) enum TermForm {
     /// A subquery that gives one value.
     Scalar(Box<Select>),
     Exists(Box<Select>),
-    /// `operand IN (SELECT …)`.
-    InQuery(Box<Select>),
+    /// `operand > ANY (SELECT …)`, with any comparison. `IN` is `= ANY`.
+    InQuery(Box<Select>, Comparison),
     /// A call with further clauses. The operands are the arguments, the keys of their order, and the condition of `FILTER`.
     Aggregate(Identifier, CallClauses),
     /// The operands are a call, the keys of `PARTITION BY`, and those of `ORDER BY`.
