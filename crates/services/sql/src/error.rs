@@ -65,9 +65,7 @@ impl SqlError {
 
     /// Adds to an error within a subquery that the names of the query around it are not visible.
     pub(crate) fn in_subquery(self) -> SqlError {
-        self.with_remark_on_name(
-            "a query in FROM, WITH or UNION cannot use the columns of an outer query",
-        )
+        self.with_remark_on_name("a query in FROM, WITH or UNION cannot use the columns of an outer query")
     }
 
     /// Adds to an error about a name why that name may be unknown.

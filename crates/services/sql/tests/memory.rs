@@ -140,7 +140,9 @@ async fn measured(gate: &QueryGate, client: &Client, statement: &str) -> (usize,
         let outcome = parse(&script).and_then(|all| all.iter().try_for_each(|it| session.execute(it, &mut Nowhere)));
         (PEAK_BYTES.load(Relaxed) - before, outcome.err().map(|error| error.to_string()))
     };
-    gate.run(session, QueryTimeout { time_max: Duration::from_secs(3600), advice: "" }, pending(), work).await.unwrap()
+    gate.run(session, QueryTimeout { time_max: Duration::from_secs(3600), advice: "" }, pending(), work)
+        .await
+        .expect("the gate is idle")
 }
 
 #[tokio::test]
