@@ -16,6 +16,8 @@ mod clock;
 mod conversation;
 mod net;
 mod node;
+#[doc(hidden)]
+pub mod ports;
 mod refusal;
 mod release;
 mod script;

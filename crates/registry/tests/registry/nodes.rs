@@ -7,6 +7,7 @@ use ottla_net::http::{HttpEndpoint, Request, Response, request};
 use ottla_net::tls::{Authority, Lookup};
 use ottla_registry::Registry;
 use ottla_testing::Broker;
+use ottla_testing::ports::ReservedPorts;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -36,8 +37,9 @@ async fn start(broker: &Broker, settings: &[(&str, &str)]) -> Registry {
 
 #[tokio::test]
 async fn follower_forwards_to_each_new_leader_and_serves_without_a_broker() {
-    // No other test listens on this host, so the port stays closed after the stop.
-    let mut broker = Broker::with(&[("listeners", "PLAINTEXT://127.0.0.2:0,CONTROLLER://127.0.0.1:0")]).await;
+    let reserved = ReservedPorts::new(1);
+    let listeners = format!("PLAINTEXT://{},CONTROLLER://127.0.0.1:0", reserved.address(0));
+    let mut broker = Broker::with(&[("listeners", &listeners)]).await;
     let follower = start(&broker, &[FOLLOWER]).await;
     for (id, kind) in [(1, "int"), (2, "long")] {
         let leader = start(&broker, &[]).await;

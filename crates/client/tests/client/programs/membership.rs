@@ -5,6 +5,7 @@ use ottla_client::group::{Change, Share, Standing, Subscriber, Timeouts, Topics}
 use ottla_client::{Assignor, Client};
 use ottla_host::BoxFuture;
 use ottla_testing::Broker;
+use ottla_testing::ports::ReservedPorts;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -79,8 +80,9 @@ async fn raw_assignment_is_revoked_before_the_next_and_other_types_are_refused()
 
 #[tokio::test]
 async fn member_loses_its_work_after_a_session_without_its_coordinator() {
-    // No other test listens on this host, so the port stays closed.
-    let broker = Broker::with(&[("listeners", "PLAINTEXT://127.0.0.2:0,CONTROLLER://127.0.0.1:0")]).await;
+    let reserved = ReservedPorts::new(1);
+    let listeners = format!("PLAINTEXT://{},CONTROLLER://127.0.0.1:0", reserved.address(0));
+    let broker = Broker::with(&[("listeners", &listeners)]).await;
     let member = Client::connect(broker.address()).await.unwrap().join("alone", TIMEOUTS, candidate("sr", "a"));
     assert!(matches!(within(member.next()).await, Ok(Change::Assigned(_))));
     drop(broker);

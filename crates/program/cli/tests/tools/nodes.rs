@@ -1,17 +1,15 @@
 //! `ottla --nodes 3` as a user runs it: nodes that lack something say so in a sentence, and the others go on.
 
 use super::PATIENCE;
+use ottla_testing::ports::ReservedPorts;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// Below the ports that the system gives to clients, so that no connection takes one meanwhile.
-const PORTS: std::ops::Range<u16> = 20_000..32_000;
 /// Two for each node.
 const PORTS_NEEDED: u16 = 6;
 const ORDERS: usize = 20;
@@ -32,12 +30,14 @@ struct Cluster {
     brokers: String,
     /// Process ids of the nodes.
     processes: Vec<i32>,
+    _ports: ReservedPorts,
 }
 
 impl Cluster {
     fn start() -> Cluster {
         let data = tempfile::tempdir().unwrap();
-        let first = free_ports();
+        let ports = ReservedPorts::new(PORTS_NEEDED);
+        let first = ports.address(0).port();
         let listen = format!("127.0.0.1:{first}");
         // The ports of metrics and of the console are always the same, and another broker may start at this moment.
         let mut child = ottla(&["--nodes", "3", "--listen", &listen, "--override", "ottla.http.listener="])
@@ -62,6 +62,7 @@ impl Cluster {
             brokers: (0..3).map(|node| format!("127.0.0.1:{}", first + 2 * node)).collect::<Vec<_>>().join(","),
             processes,
             data,
+            _ports: ports,
         };
         assert_eq!(cluster.processes.len(), 3, "{}", cluster.log());
         cluster
@@ -125,14 +126,6 @@ impl Drop for Cluster {
     }
 }
 
-/// The first of some ports in a row that nobody has.
-fn free_ports() -> u16 {
-    let own = u16::try_from(std::process::id() % 1_000).unwrap() * PORTS_NEEDED;
-    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let mut bases = (PORTS.start + own..PORTS.end - PORTS_NEEDED).step_by(usize::from(PORTS_NEEDED));
-    bases.find(|base| (*base..base + PORTS_NEEDED).all(is_free)).expect("some ports are free")
-}
-
 pub(super) fn printed(done: &Output) -> String {
     format!("{}{}", String::from_utf8_lossy(&done.stdout), String::from_utf8_lossy(&done.stderr))
 }
@@ -158,7 +151,9 @@ impl Drop for Node {
 #[test]
 fn refused_setting_leaves_no_directory() {
     let data = tempfile::tempdir().unwrap();
-    let mut command = ottla(&["--nodes", "3", "--listen", "127.0.0.9:19092", "--override", "node.id=7", "--data"]);
+    let reserved = ReservedPorts::new(PORTS_NEEDED);
+    let listen = reserved.address(0).to_string();
+    let mut command = ottla(&["--nodes", "3", "--listen", &listen, "--override", "node.id=7", "--data"]);
     let done = command.arg(data.path().join("data")).output().unwrap();
     assert!(printed(&done).contains("--override node.id: each node"), "{}", printed(&done));
     assert_eq!(fs::read_dir(data.path()).unwrap().count(), 0);

@@ -2,24 +2,25 @@
 
 use super::nodes::{Node, ottla, printed};
 use super::until;
+use ottla_testing::ports::ReservedPorts;
 use std::fs::{self, File};
 
-/// Three nodes with static voters. They have a loopback address of their own, so their ports are free.
+/// Three nodes with static voters. The first three ports are for clients, and the others for controllers.
 struct Cluster {
     data: tempfile::TempDir,
-    host: String,
+    ports: ReservedPorts,
 }
 
 impl Cluster {
     fn format() -> Cluster {
-        let [_, high, middle, low] = std::process::id().to_be_bytes();
-        let cluster = Cluster { data: tempfile::tempdir().unwrap(), host: format!("127.{}.{middle}.{low}", high + 64) };
-        let host = &cluster.host;
+        let cluster = Cluster { data: tempfile::tempdir().unwrap(), ports: ReservedPorts::new(6) };
+        let voters = [1, 2, 3].map(|id| format!("{id}@{}", cluster.ports.address(id + 2))).join(",");
         for id in 1..=3 {
+            let [clients, controller] = [id - 1, id + 2].map(|index| cluster.ports.address(index));
             let settings = format!(
                 "process.roles=broker,controller\nnode.id={id}\nlog.dirs=data-{id}\nottla.http.listener=\n\
-                 listeners=PLAINTEXT://{host}:2190{id},CONTROLLER://{host}:2191{id}\ncontroller.listener.names=CONTROLLER\n\
-                 controller.quorum.voters=1@{host}:21911,2@{host}:21912,3@{host}:21913"
+                 listeners=PLAINTEXT://{clients},CONTROLLER://{controller}\ncontroller.listener.names=CONTROLLER\n\
+                 controller.quorum.voters={voters}"
             );
             fs::write(cluster.data.path().join(format!("{id}.properties")), settings).unwrap();
             cluster.run(&format!("storage format -t AAAAAAAAAAAAAAAAAAAAAg -c {id}.properties"));
@@ -40,7 +41,7 @@ impl Cluster {
     /// Repeats a tool at node 1 until it prints `part`.
     #[track_caller]
     fn until_says(&self, line: &str, part: &str) {
-        let line = format!("{line} --bootstrap-server {}:21901", self.host);
+        let line = format!("{line} --bootstrap-server {}", self.ports.address(0));
         until(|| Some(self.run(&line)).filter(|said| !said.contains(part)));
     }
 }
@@ -50,8 +51,8 @@ fn survivor_serves_its_records_and_lost_controllers_return_as_observers() {
     const RECOVER: &str = "storage recover-quorum -c 1.properties --execute";
     let cluster = Cluster::format();
     let [first, second, third] = [1, 2, 3].map(|id| cluster.start(id));
-    for port in [":21902", ":21903"] {
-        cluster.until_says("broker-api-versions", port);
+    for index in [1, 2] {
+        cluster.until_says("broker-api-versions", &cluster.ports.address(index).to_string());
     }
     cluster.until_says("topics --create --topic t --replica-assignment 2:3:1", "Created");
     cluster.until_says("verifiable-producer --topic t --max-messages 3", r#""acked":3"#);

@@ -2,6 +2,7 @@
 
 use super::process::Server;
 use super::{Consumer, said, tool};
+use ottla_testing::ports::ReservedPorts;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
@@ -14,11 +15,6 @@ fn file(text: &str) -> NamedTempFile {
     file
 }
 
-/// No other test listens on this host, so the port stays free.
-fn free_address() -> String {
-    TcpListener::bind("127.0.0.2:0").unwrap().local_addr().unwrap().to_string()
-}
-
 fn ottla(line: &str, address: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
     command.args(line.split(' ')).args(["--bootstrap-server", address]);
@@ -28,7 +24,8 @@ fn ottla(line: &str, address: &str) -> Command {
 
 #[test]
 fn tools_wait_for_a_broker_and_say_so_once() {
-    let address = free_address();
+    let reserved = ReservedPorts::new(1);
+    let address = reserved.address(0).to_string();
     let lines = [
         "topics --list",
         "verifiable-producer --topic a --max-messages 1",

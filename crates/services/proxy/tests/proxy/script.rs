@@ -17,6 +17,7 @@ use super::proxy::{Got, Proxy, WAIT_MAX, texts};
 use ottla_net::http::basic;
 use ottla_registry::{Registry, RegistryConfig};
 use ottla_testing::Broker;
+use ottla_testing::ports::ReservedPorts;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -31,10 +32,8 @@ struct Run {
 }
 
 pub(super) async fn run(script: &str) {
-    // The port stays taken on 127.0.0.1, so no other test picks it for 127.0.0.2.
-    let reserved = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    let script =
-        script.replace("$second", &format!("127.0.0.2:{}", reserved.local_addr().expect("it is bound").port()));
+    let reserved = ReservedPorts::new(1);
+    let script = script.replace("$second", &reserved.address(0).to_string());
     let settings =
         |word: &str| script.lines().filter_map(|line| line.strip_prefix(word)?.split_once('=')).collect::<Vec<_>>();
     let (broker, mut own) = (Broker::with(&settings("broker ")).await, settings("proxy "));

@@ -10,11 +10,12 @@ use crate::process::Server;
 use ottla_messages::api::ApiKey;
 use ottla_messages::sasl_authenticate::SaslAuthenticateRequest;
 use ottla_messages::sasl_handshake::SaslHandshakeRequest;
+use ottla_testing::ports::ReservedPorts;
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::{Codec, Compression};
 use ottla_wire::ids::Offset;
 use raw::Client;
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::time::{Duration, Instant};
 use witness::{Witness, batch, produce};
 
@@ -117,8 +118,8 @@ fn memory_of_closed_connections_is_returned_by_an_idle_broker() {
 fn ten_thousand_wrong_passwords_cost_little_and_nobody_waits() {
     const ROUNDS: usize = 20;
     const EACH: usize = 500;
-    // No other test listens on this host, so the port stays free.
-    let free = TcpListener::bind("127.0.0.2:0").unwrap().local_addr().unwrap();
+    let reserved = ReservedPorts::new(1);
+    let free = reserved.address(0);
     let users = "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"secret\";";
     let settings = [
         &*format!("listeners=PLAINTEXT://127.0.0.1:0,CLIENTS://{free},CONTROLLER://127.0.0.1:0"),

@@ -5,7 +5,7 @@ use ottla_client::admin::{Acl, Operation, ResourceKind};
 use ottla_client::{Admin, Client, Topic};
 use ottla_console::{Console, ConsoleConfig, ConsoleError};
 use ottla_testing::Broker;
-use std::net::TcpListener;
+use ottla_testing::ports::ReservedPorts;
 use std::time::{Duration, Instant};
 
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
@@ -21,7 +21,7 @@ pub(super) struct World {
     /// The address of the SASL listener.
     pub(super) sasl: String,
     /// Keeps other tests from the port of that listener.
-    _port: TcpListener,
+    _port: ReservedPorts,
 }
 
 impl World {
@@ -32,8 +32,8 @@ impl World {
 
     /// Like [`World::start`], with further settings of the broker.
     pub(super) async fn with(settings: &[(&str, &str)]) -> World {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap();
-        let sasl = format!("127.0.0.2:{}", port.local_addr().unwrap().port());
+        let port = ReservedPorts::new(1);
+        let sasl = port.address(0).to_string();
         let users = ["admin", "alice", "bob", "nobody"].map(|name| format!("user_{name}=\"{PASSWORD}\""));
         let own: &[(&str, &str)] = &[
             ("listeners", &format!("PLAINTEXT://127.0.0.1:0,USERS://{sasl},CONTROLLER://127.0.0.1:0")),
