@@ -165,9 +165,16 @@ impl StampedTask<'_> {
             self.raise(row.order.stamp)?;
         }
         let displaced = self.timeline.begin(&row, self.stamps);
-        if displaced > 0 && (self.timeline.is_ordered() || self.task.has_windows()) {
+        let dropped = self.task.cx.dropped.get();
+        self.pass_on(row)?;
+        // A task that takes rows in any order has another result only if the row has missed its window.
+        if self.timeline.is_ordered() || self.task.has_windows() && self.task.cx.dropped.get() > dropped {
             self.task.cx.behind_watermark.update(|count| count + displaced);
         }
+        Ok(())
+    }
+
+    fn pass_on(&self, row: StampedRow) -> Result<(), Fault> {
         let (input, record) = (&self.inputs[row.input], row.record);
         let usual = || input.extractor.extract(record.timestamp, input.time, self.task.cx.wall_clock.get());
         // The error handler decides about a record without a time only now, in the commit that passes the record.

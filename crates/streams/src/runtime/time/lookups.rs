@@ -118,6 +118,7 @@ impl LookupGate {
 
 impl PendingEnds {
     /// Returns whether the writers are done. A row that waits for its turn there is not, so only committed offsets count.
+    /// The ends include open transactions, because the stream's row may belong to the same one.
     fn pass_writers(&mut self, sample: &ProbeSample) -> bool {
         while let Some(TopologyStage { application, inputs, .. }) = self.writers.front() {
             let topics = Vec::from_iter(inputs.iter().map(|(topic, _)| topic.clone()));
@@ -136,7 +137,8 @@ impl PendingEnds {
             let place = self.targets.keys().next()?;
             return Some(format!("the last records of {place}, whose present rows it joins"));
         };
-        Some(describe(writer, self.input_ends.as_ref()?.keys().next()?, false))
+        let writer = describe(writer, self.input_ends.as_ref()?.keys().next()?, false);
+        Some(format!("{writer}, or for an open transaction there"))
     }
 
     /// Returns whether all rounds are over. A sample's ends were read after its offsets, so they include the output of those commits.
@@ -187,7 +189,7 @@ mod tests {
             pending.waits_for().unwrap_or_default()
         });
         let wanted = ["far, which has not processed source-0", "near, which has not processed middle-0", ""];
-        assert_eq!(waits.each_ref().map(|text| text.trim_end_matches(" to its end")), wanted);
+        assert_eq!(waits.each_ref().map(|text| text.split(" to its end").next().unwrap()), wanted);
     }
 
     #[test]
