@@ -133,7 +133,7 @@ impl TableHistory {
 
     /// Appends one value to each row whose partner has changed since the row's time. [`earlier_partner`] reads it.
     pub(super) fn look_back(&self, records: &RowStream) -> RowStream {
-        let TableHistory { at, delay_ms, order, doubts, .. } = self.clone();
+        let TableHistory { at, delay_ms, lead_ms, order, doubts, .. } = self.clone();
         let look = move |record: Record<'_, SqlRow, SqlRow>, mut replaced: ReplacedRows<'_>, out: &mut RowSink| {
             // The store may have lost older changes, depending on the moments of the commits.
             let time = record.timestamp.max(out.stream_time().saturating_sub(delay_ms));
@@ -141,7 +141,8 @@ impl TableHistory {
                 doubts.note_lookup(at, record.key, record.timestamp, time);
             }
             let mut row = record.value.clone();
-            if let SqlRow::Values(values) = &mut row {
+            // No change is later than the task's time and the lead, so a row that comes in order needs no search.
+            if let (SqlRow::Values(values), true) = (&mut row, time < out.stream_time().saturating_add(lead_ms)) {
                 values.extend(replaced.fetch_first(record.key, time.saturating_add(1)..).as_ref().map(replaced_row));
             }
             out.forward(record.key.clone(), row);
