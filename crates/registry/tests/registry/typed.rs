@@ -8,6 +8,7 @@ use ottla_registry::schema::protobuf::ProtobufSchema;
 use ottla_registry::serde::{Avro, HasJsonSchema, Json, Protobuf, use_registry};
 use ottla_streams::{Decision, Streams, StreamsBuilder};
 use ottla_testing::Broker;
+use ottla_testing::ports::ReservedPorts;
 use prost_reflect::{MessageDescriptor, ReflectMessage, prost};
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
@@ -60,8 +61,9 @@ async fn typed_values_have_confluents_bytes_and_need_the_registry_once() {
     let order = || Order { cents: 3 };
     assert!(write("a", &Avro(order())).unwrap_err().contains("use_registry"));
     let broker = Broker::start().await;
-    // No other test listens on this host, so the port stays free for the restart.
-    let registry = Registry::local(broker.address(), &[("listeners", "http://127.0.0.3:0")]).await.unwrap();
+    let reserved = ReservedPorts::new(1);
+    let listeners = format!("http://{}", reserved.address(0));
+    let registry = Registry::local(broker.address(), &[("listeners", &listeners)]).await.unwrap();
     use_registry(registry.url(), &[("max.retries", "0")]).unwrap();
     let known = || {
         assert_eq!(write("a", &Avro(order())).unwrap(), b"\0\0\0\0\x01\x06");
