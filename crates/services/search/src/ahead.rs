@@ -1,12 +1,16 @@
 //! Fetches the ranges that a reader needs next together with the one that it needs now.
 
-use crate::run::fetch_range;
+use crate::spans::is_remote;
 use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::{Client, RequestError, TopicPartition};
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// The most bytes that are requested before the reader needs them.
 pub(crate) const AHEAD_BYTES_MAX: usize = 8 << 20;
+/// The longest wait for records from tiered storage, and the pause between two fetches of them.
+const DOWNLOAD_MAX: Duration = Duration::from_secs(10);
+const DOWNLOAD_PAUSE: Duration = Duration::from_millis(20);
 
 /// The ranges of one topic that were fetched ahead, by partition.
 pub(crate) struct ReadAhead<'a> {
@@ -66,4 +70,23 @@ impl<'a> ReadAhead<'a> {
         }
         first
     }
+}
+
+/// Fetches a range. A broker responds without records while it downloads them from tiered storage.
+pub(crate) async fn fetch_range(
+    client: &Client,
+    place: &TopicPartition,
+    range: &ReadRange,
+) -> Result<RangeRecords, RequestError> {
+    let host = client.host();
+    let mut fetched = client.read_range(place, range).await?;
+    if fetched.bytes > 0 || !is_remote(&client.admin(), place, range.offsets.start).await {
+        return Ok(fetched);
+    }
+    let deadline = host.clock.monotonic() + DOWNLOAD_MAX;
+    while fetched.bytes == 0 && host.clock.monotonic() < deadline {
+        host.sleep(DOWNLOAD_PAUSE).await;
+        fetched = client.read_range(place, range).await?;
+    }
+    Ok(fetched)
 }

@@ -6,7 +6,7 @@ use super::error::{InputError, SearchError};
 use super::matcher::{Matcher, Pass};
 use super::plan::{Plan, Searched, Window};
 use super::query::{KeyScope, Query, Start};
-use super::spans::{Spans, is_remote, logs, spans};
+use super::spans::{Spans, logs, spans};
 use crate::ahead::ReadAhead;
 use crate::display::{Decoder, Hit, Mask, Masks};
 use ottla_client::consume::{RangeRecords, ReadRange};
@@ -31,9 +31,6 @@ const SEARCH_BYTES: usize = 32 << 20;
 const SLOW_WINDOW: Duration = Duration::from_millis(500);
 /// How long after its time a search may go on in order to see each partition once.
 const OVERTIME: Duration = Duration::from_secs(10);
-/// The longest wait for records from tiered storage, and the pause between two fetches of them.
-const DOWNLOAD_MAX: Duration = Duration::from_secs(10);
-const DOWNLOAD_PAUSE: Duration = Duration::from_millis(20);
 /// Each pass learns some schemas.
 const PASSES_MAX: usize = 8;
 const REMARKS_MAX: usize = 5;
@@ -205,25 +202,6 @@ impl Searches {
         let thread = self.idle_threads.lock().pop().expect("each permit stands for an idle thread");
         Turn { searches: self, thread, _permit: permit }
     }
-}
-
-/// Fetches a range. A broker responds without records while it downloads them from tiered storage.
-pub(crate) async fn fetch_range(
-    client: &Client,
-    place: &TopicPartition,
-    range: &ReadRange,
-) -> Result<RangeRecords, RequestError> {
-    let host = client.host();
-    let mut fetched = client.read_range(place, range).await?;
-    if fetched.bytes > 0 || !is_remote(&client.admin(), place, range.offsets.start).await {
-        return Ok(fetched);
-    }
-    let deadline = host.clock.monotonic() + DOWNLOAD_MAX;
-    while fetched.bytes == 0 && host.clock.monotonic() < deadline {
-        host.sleep(DOWNLOAD_PAUSE).await;
-        fetched = client.read_range(place, range).await?;
-    }
-    Ok(fetched)
 }
 
 /// Returns the partitions in which a key is looked for after its likely one.

@@ -4,8 +4,7 @@
 
 use super::prefetch::Prefetch;
 use crate::Cursor;
-use crate::ahead::AHEAD_BYTES_MAX;
-use crate::run::fetch_range;
+use crate::ahead::{AHEAD_BYTES_MAX, fetch_range};
 use ottla_client::admin::LogOffsets;
 use ottla_client::consume::{RangeRecords, ReadRange, Records};
 use ottla_client::{At, Batch, Client, Record, RequestError, TopicPartition, Wait};
