@@ -11,7 +11,7 @@ use crate::ahead::ReadAhead;
 use crate::display::{Decoder, Hit, Mask, Masks};
 use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::data::Part;
-use ottla_client::{Batch, Client, RequestError, Topic, TopicPartition};
+use ottla_client::{Batch, Client, RequestError, Topic};
 use ottla_host::reserves::MemoryUse;
 use ottla_host::{BoxFuture, CollectTree};
 use ottla_host::{Host, Monotonic};
