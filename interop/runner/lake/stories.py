@@ -96,7 +96,7 @@ def avro(site: LakeSite) -> None:
 
 
 def other_schemas(site: LakeSite) -> None:
-    """Protobuf and JSON Schema become columns without defaults or losses, and a recursive schema gives errors"""
+    """Protobuf and JSON Schema become columns without defaults or losses, and a record within itself becomes JSON"""
     site.create("mixed")
     message = site.register("one", "PROTOBUF", 'syntax = "proto3"; message M { int64 id = 1; repeated string tags = 2; }')
     document = site.register("two", "JSON", json.dumps({"type": "object", "properties": {"id": {"type": "integer"}, "text": {"type": ["string", "null"], "default": "d"}}}))
@@ -112,8 +112,9 @@ def other_schemas(site: LakeSite) -> None:
     assert [row["_kafka_type"] for row in events] == ["bank.In", "bank.Out"], events
     assert dict(last["labels"]) == {"app": "shop"} and "x" in last["code"].values(), last
     site.create("recursive")
-    site.send("recursive", [site.register("three", "AVRO", _record(v="int", next=["null", "R"])) + avro_long(1) + avro_long(0)])
-    assert site.rows("recursive") == [] and len(site.readers.rows(site.path("recursive_errors"))) == 1
+    site.send("recursive", [site.register("three", "AVRO", _record(v="int", next=["null", "R"])) + b"".join(map(avro_long, (1, 1, 2, 0)))])
+    rows = [values(row) for row in site.rows("recursive")]
+    assert rows == [{"v": 1, "next": '{"v":2,"next":null}'}], rows
 
 
 def exact_types(site: LakeSite) -> None:
