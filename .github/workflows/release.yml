@@ -25,7 +25,8 @@ jobs:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 180
+    # The program is built twice: with counters, and by their profile.
+    timeout-minutes: 330
     container: rust:1.95-bookworm
     steps:
       - uses: actions/checkout@v5
@@ -36,9 +37,7 @@ jobs:
           apt-get update -q
           apt-get install -qy rpm python3 python3-venv bash-static busybox-static ca-certificates tzdata zstd maven openjdk-17-jdk-headless
           git config --global --add safe.directory "$PWD"
-      - name: Install BOLT, which lays the program out by a profile on a runner with 20 GB
-        if: runner.arch == 'X64'
-        run: apt-get install -qy bolt-22 libbolt-22-dev
+      - run: rustup component add llvm-tools
       - run: cargo xtask package
       - name: Try the programs of the archive, the deb and the wheel
         run: |

@@ -19,5 +19,5 @@ runs:
         apt-get install -qy maven openjdk-17-jdk-headless
         micromamba create -qy -p /opt/python -c conda-forge python=3.11 pip
         echo /opt/python/bin >> "$GITHUB_PATH"
-        rustup component add clippy rustfmt
+        rustup component add clippy rustfmt llvm-tools
         git config --global --add safe.directory "$PWD"

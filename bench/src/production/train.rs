@@ -1,4 +1,4 @@
-//! The work whose profile decides the layout of the packaged program. It needs no other program than Ottla.
+//! The work by whose profile the packaged program is optimized. It needs no other program than Ottla.
 
 use std::fmt::Write as _;
 use std::io::{BufRead, BufReader};

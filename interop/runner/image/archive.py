@@ -33,9 +33,9 @@ def tool(package: str, name: str) -> str:
 
 
 def build(folder: pathlib.Path, umask: int = 0o022, words: Sequence[str] = ()) -> pathlib.Path:
-    """Runs `cargo xtask image` and returns the archive. Without OTTLA_BIN it has the static program that is shipped."""
+    """Runs `cargo xtask image` and returns the archive. Without OTTLA_BIN it has the static program, not trained."""
     cache.debian_program("zstd", "zstd")
-    binary = ["--binary", os.environ["OTTLA_BIN"]] if os.environ.get("OTTLA_BIN") else []
+    binary = ["--binary", os.environ["OTTLA_BIN"]] if os.environ.get("OTTLA_BIN") else ["--no-training"]
     environment = os.environ | {"OTTLA_IMAGE_SYSTEM": str(cache.debian_packages(*PACKAGES))}
     command = [*xtask(), "image", *words, *binary, "--out", str(folder)]
     processes.output(command, env=environment, umask=umask, within_s=processes.BUILD_S)

@@ -17,9 +17,9 @@ class Packages:
 
     @staticmethod
     def build(folder: pathlib.Path, umask: int = 0o022) -> "Packages":
-        """Packs `OTTLA_BIN`, or builds the program that is shipped."""
+        """Packs `OTTLA_BIN`, or builds the static program. It is not trained, so that two builds are equal."""
         cache.debian_program("rpmbuild", "rpm")
-        given = ["--binary", os.environ["OTTLA_BIN"]] if "OTTLA_BIN" in os.environ else []
+        given = ["--binary", os.environ["OTTLA_BIN"]] if "OTTLA_BIN" in os.environ else ["--no-training"]
         processes.output([*xtask(), "package", "--out", str(folder), *given], umask=umask, within_s=processes.BUILD_S)
         return Packages(folder)
 

@@ -1,8 +1,8 @@
 //! The program that is shipped: linked statically, built reproducibly, and parted from its debug information.
 
-use super::Options;
-use super::layout::{self, CodeLayout};
 use super::shell::{self, run};
+use super::training::{ProgramTraining, check_hot_code};
+use super::{Options, archive};
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -11,11 +11,12 @@ use std::process::Command;
 const PROFILE: &str = "shipped";
 /// The optional parts that packages have.
 pub(super) const FEATURES: &str = "--features=mongodb";
-const FLAGS: [&str; 2] = ["-Ctarget-feature=+crt-static", "-Clink-arg=-Wl,--build-id"];
-/// It saves two megabytes. BOLT breaks a static program that has it.
-const PACKED_RELOCATIONS: &str = "-Clink-arg=-Wl,-z,pack-relative-relocs";
-/// Folds equal functions. Only LLD has this option, and Rust links with LLD only on x86-64. GNU ld refuses the option.
-const LLD_FLAGS: &[&str] = if cfg!(target_arch = "x86_64") { &["-Clink-arg=-Wl,--icf=all"] } else { &[] };
+/// The packed relocations save two megabytes.
+const FLAGS: [&str; 2] = ["-Ctarget-feature=+crt-static", "-Clink-arg=-Wl,--build-id,-z,pack-relative-relocs"];
+/// Rust links with LLD only on x86-64.
+const HAS_LLD: bool = cfg!(target_arch = "x86_64");
+/// Folds equal functions, and keeps hot and cold functions in their own sections. GNU ld has neither option, but groups such functions too.
+const LLD_FLAGS: &[&str] = if HAS_LLD { &["-Clink-arg=-Wl,--icf=all,-z,keep-text-section-prefix"] } else { &[] };
 
 /// A program in two files.
 pub(crate) struct Program {
@@ -27,12 +28,28 @@ pub(crate) struct Program {
 
 /// Writes `ottla` and `ottla.debug` to `dir`. Builds the program, unless one is given.
 pub(crate) fn program(root: &Path, options: &Options, dir: &Path) -> Result<Program, String> {
-    if let Some(given) = &options.binary {
-        return split(given, dir);
+    match &options.binary {
+        Some(given) => split(given, dir),
+        None if options.is_trained => split(&build_by_profile(root, &options.out, dir)?, dir),
+        None => split(&build(root, None)?, dir),
     }
-    let Some(layout) = CodeLayout::find(root) else { return split(&build(root, PACKED_RELOCATIONS)?, dir) };
-    let program = split(&layout.apply(&build(root, layout::LINK_FLAG)?, dir, &options.out)?, dir)?;
-    layout.finish(&program.stripped).map(|()| program)
+}
+
+/// No two trainings give the same profile, so one that `out` has for this commit is used.
+fn build_by_profile(root: &Path, out: &Path, work: &Path) -> Result<PathBuf, String> {
+    let profile = out.join(format!("ottla-{}-{}.profdata", env::consts::ARCH, archive::epoch(root)?));
+    if !profile.exists() {
+        let training = ProgramTraining::prepare(root)?;
+        eprintln!("There is no {}, so a program with counters is built and trained first.", profile.display());
+        let counts = work.join("counts");
+        let counting = build(root, Some(format!("-Cprofile-generate={}", counts.display())))?;
+        training.measure(&counting, &counts, &profile)?;
+    }
+    let built = build(root, Some(format!("-Cprofile-use={}", profile.display())))?;
+    if HAS_LLD {
+        check_hot_code(&built, &profile)?;
+    }
+    Ok(built)
 }
 
 fn split(built: &Path, dir: &Path) -> Result<Program, String> {
@@ -55,7 +72,7 @@ pub(crate) fn target_folder(root: &Path) -> PathBuf {
     root.join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 
-fn build(root: &Path, link_flag: &str) -> Result<PathBuf, String> {
+fn build(root: &Path, profile_flag: Option<String>) -> Result<PathBuf, String> {
     let target = target_folder(root);
     let home = env::var_os("CARGO_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cargo")));
     let home = home.ok_or("neither CARGO_HOME nor HOME is set")?;
@@ -68,7 +85,7 @@ fn build(root: &Path, link_flag: &str) -> Result<PathBuf, String> {
         places.iter().map(|(path, name)| format!("{flag}={}={name}", path.display())).collect()
     };
     let mut flags: Vec<String> =
-        FLAGS.iter().chain(LLD_FLAGS).chain([&link_flag]).map(|flag| (*flag).to_owned()).collect();
+        FLAGS.iter().chain(LLD_FLAGS).map(|flag| (*flag).to_owned()).chain(profile_flag).collect();
     flags.extend(mapped("--remap-path-prefix"));
     let mut command = Command::new("cargo");
     command.args([

@@ -5,11 +5,11 @@ pub(crate) mod archive;
 pub(crate) mod binary;
 mod for_tests;
 mod formats;
-mod layout;
 pub(crate) mod licences;
 mod manual;
 mod platform;
 pub(crate) mod shell;
+mod training;
 mod version;
 
 pub use for_tests::test_packages;
@@ -22,10 +22,14 @@ use std::process::Command;
 /// The version of the workspace.
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
+const NO_TRAINING: &str = "--no-training";
+
 /// The options of a task that ships the program.
 pub(crate) struct Options {
     /// `--binary`: a program to ship in place of a new build. It is compressed quickly.
     pub(crate) binary: Option<PathBuf>,
+    /// False with `--no-training`, which builds the program once and without a profile.
+    is_trained: bool,
     /// `--out`: the folder of the results, as an absolute path.
     pub(crate) out: PathBuf,
 }
@@ -45,15 +49,21 @@ struct Release<'a> {
 }
 
 impl Options {
-    /// Reads `--binary PATH` and `--out DIRECTORY`.
+    /// Reads `--binary PATH`, `--no-training` and `--out DIRECTORY`.
     pub(crate) fn parse(root: &Path, words: &[&str]) -> Result<Options, String> {
-        let mut options = Options { binary: None, out: root.join("target/package") };
+        let mut options =
+            Options { binary: None, is_trained: !words.contains(&NO_TRAINING), out: root.join("target/package") };
         let absolute = |path: &str| std::path::absolute(path).map_err(|error| format!("find {path:?}: {error}"));
-        for pair in words.chunks(2) {
+        for pair in Vec::from_iter(words.iter().copied().filter(|word| *word != NO_TRAINING)).chunks(2) {
             match pair {
                 ["--binary", path] => options.binary = Some(absolute(path)?),
                 ["--out", path] => options.out = absolute(path)?,
-                _ => return Err(format!("{}: the options are --binary PATH and --out DIRECTORY", pair.join(" "))),
+                _ => {
+                    return Err(format!(
+                        "{}: the options are --binary PATH, {NO_TRAINING} and --out DIRECTORY",
+                        pair.join(" ")
+                    ));
+                }
             }
         }
         Ok(options)
