@@ -65,7 +65,7 @@ impl<'a> SoakProgram<'a> {
         match self {
             SoakProgram::Release => (suite.command.clone(), None),
             SoakProgram::Unoptimized => {
-                (suite.command.replace(" --release", ""), Some(target_folder(root).join("debug/ottla")))
+                (suite.command.replace(" --release ", " "), Some(target_folder(root).join("debug/ottla")))
             }
             SoakProgram::Given { path, .. } => (suite.command.clone(), Some(path.into())),
         }

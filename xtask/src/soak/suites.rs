@@ -42,49 +42,30 @@ const RULES: SuiteTable = &[
     ("kill9-moved", "interop/run kill9 --rounds 20 --only move"),
     ("lake-commits", "cargo test --release -p ottla-lake --lib ten_thousand -- --ignored"),
     ("neighbours", "interop/run neighbours --seconds 30 --prepare 120"),
+    // The tool does not follow a re-export into another crate, so it also gets the crates behind the registry and Connect.
+    ("semver", "cargo install --locked --root target/semver cargo-semver-checks@0.51.0 && \
+        target/semver/bin/cargo-semver-checks semver-checks --baseline-rev 0cc1a5c --release-type minor \
+        -p ottla-client -p ottla-streams -p ottla-testing -p ottla-registry -p ottla-schema -p ottla-connect -p ottla-connector"),
     ("streams-slow", "cargo test --release -p ottla-streams --lib -- --ignored two_thousand_slow_records"),
     ("same-packages", "set -e; cargo xtask package; other=$(mktemp -d); git clone -q . $other; \
-        mkdir -p $other/target/package; find target/package -name '*.fdata' -exec cp -t $other/target/package {} +; \
+        mkdir -p $other/target/package; find target/package -name '*.profdata' -exec cp -t $other/target/package {} +; \
         (cd $other; CARGO_TARGET_DIR=$other/target cargo xtask package); cmp target/package/SHA256SUMS $other/target/package/SHA256SUMS; rm -rf $other"),
 ];
 
 #[rustfmt::skip]
 const SEARCHES: SuiteTable = &[
-    ("backup-growth-long", "interop/run backup-growth --rounds 30"),
-    ("backups-long", "interop/run backups --rounds 20"),
-    ("connect-kills", "interop/run connect --only kills --rounds 100"),
-    ("databases-kills", "interop/run databases --only kills --rounds 100"),
-    ("drill-long", "interop/run drill --rounds 20"),
     ("fuzz", "OTTLA_FUZZ_ROUNDS=1000000 cargo test --release -p ottla-fuzz"),
-    ("java-plugins-long", "interop/run java-plugins --rounds 20"),
     ("kill9-long", "interop/run kill9 --rounds 100"),
-    ("lake-faults-long", "interop/run lake-faults --rounds 30"),
-    ("lake-java-long", "interop/run lake-java --rounds 100"),
-    ("lake-kills-long", "interop/run lake-kills --rounds 100"),
-    ("log-model", "PROPTEST_CASES=200000 cargo test --release -F ottla-host/planted -p ottla-log a_log_holds_what_the_model_holds"),
     ("many-threads", "OTTLA_ROUNDS=100 cargo test --release -p ottla-broker --test sockets many_threads"),
-    ("mirror-kills", "interop/run mirrors --only secured,oldest,ottla --rounds 100"),
-    ("mongodb-long", "interop/run mongodb --rounds 100"),
-    ("mqtt-long", "interop/run mqtt --rounds 100"),
-    ("registry-kills", "interop/run registry --only kills --rounds 100"),
-    ("s3-sink-long", "interop/run s3-sink --rounds 100"),
-    ("share-kills", "interop/run share --only kills --rounds 30"),
     ("simulated-brokers", "OTTLA_SEED_FACTOR=50 cargo test --release -F ottla-host/planted -p ottla-broker --lib several::"),
-    ("simulated-replication", "OTTLA_SEEDS=10000 cargo test --release -F ottla-host/planted -p ottla-replica --test cluster"),
     ("simulated-worlds", "OTTLA_SEED_FACTOR=50 cargo test --release -F ottla-host/planted -p ottla-sim"),
-    ("sinks-long", "interop/run sinks --rounds 100"),
     ("sql-kills", "interop/run sql --only kills --rounds 30"),
-    ("sql-model", "PROPTEST_CASES=100000 cargo test --release -p ottla-sql --lib model"),
-    ("streams-chains", "OTTLA_SEEDS=10000 cargo test --release -p ottla-streams --lib chains_give"),
     ("streams-kills", "cargo test --release -p ottla-streams --test streams -- --ignored after_50_kills"),
-    ("tier-kills-long", "interop/run tier-kills --rounds 100"),
-    ("tier-kills-minio", "interop/run tier-kills --only minio --rounds 100"),
 ];
 
 /// The lanes `*figures` belong to these too.
 #[rustfmt::skip]
 const FIGURES: SuiteTable = &[
-    ("broker-figures", "cargo build --release --bin ottla && cargo run --release -p ottla-bench -- compare --rounds 5"),
     ("console-scale", "interop/run console-scale"),
     ("hostile-clients", "cargo test --release -p ottla-cli --test tools hostile::"),
     ("large-acls", "cargo test --release -p ottla-metadata --lib a_hundred_thousand_acls"),

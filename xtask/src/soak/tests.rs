@@ -77,7 +77,7 @@ fn page_has_each_result_with_its_commit_and_says_what_has_not_run() {
         "1 passed, 1 failed, and 2 have not run",
         "`a` | **failed** | one |",
         "`b` | passed (3 of 3) | one |",
-        "`c` | not run |",
+        "Not run: `c`, `d`.",
     ] {
         assert!(page.contains(line), "{line} is not in {page}");
     }
