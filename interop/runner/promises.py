@@ -73,9 +73,15 @@ def _literals(crate: str, pattern: str, beside: str = "") -> set[str]:
     return {f"{crate} {name}" for code in sources for name in re.findall(pattern, code)}
 
 
+def _honoured(table: str) -> list[str]:
+    """Returns the settings with a row, and those for which the table refers to another page."""
+    referred = "".join(re.findall(r"^As for .*", table, re.M))
+    return re.findall(r"^\| `(.*?)`", table, re.M) + re.findall("`(.*?)`", referred)
+
+
 def _settings() -> set[str]:
     tables = {kind: _generated(f"reference/settings/{kind}.md", "settings") for kind in ("broker", "topic", "group")}
-    lines = {f"{kind} {name}" for kind, table in tables.items() for name in re.findall(r"^\| `(.*?)`", table, re.M)}
+    lines = {f"{kind} {name}" for kind, table in tables.items() for name in _honoured(table)}
     idle = [name for table in tables.values() for name in re.findall(r"`([\w.]+)`", table.partition("have no effect:")[2])]
     lines |= {f"accepted {line.split()[-1]}" for line in [*lines, *idle]}
     lines |= {f"dynamic {name}" for name in re.findall("`(.*?)`", _generated("reference/settings/broker.md", "dynamic settings"))}

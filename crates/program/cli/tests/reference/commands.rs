@@ -1,12 +1,16 @@
-//! The help of every command. An option that many commands share is described once.
+//! The help of every command. An option that commands share is described once.
 
 use crate::page::{cell, keep_part};
+use regex::{Captures, Regex};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::process::{Command, Stdio};
+use std::sync::LazyLock;
 
 /// An option is common if so many commands have the same text for it.
 const COMMON_COMMANDS_MIN: usize = 8;
+/// A command refers to an earlier one for their equal options if these have so many words.
+const REFERRED_WORDS_MIN: usize = 30;
 /// A description is indented by at least so many spaces if it has its own lines.
 const DESCRIPTION_INDENT: &str = "          ";
 
@@ -42,7 +46,10 @@ impl CommandHelp {
             self.entries.push(String::new());
         }
         for line in paragraph.lines().map(str::trim_end).filter(|line| !line.is_empty()) {
-            match self.entries.last_mut().filter(|last| flag(last).is_some() && line.starts_with(DESCRIPTION_INDENT)) {
+            let is_continued = |last: &&mut String| {
+                last.starts_with("Usage:") || (flag(last).is_some() && line.starts_with(DESCRIPTION_INDENT))
+            };
+            match self.entries.last_mut().filter(is_continued) {
                 Some(option) => *option += &format!("\n{line}"),
                 None => self.entries.push(line.to_owned()),
             }
@@ -58,14 +65,31 @@ impl CommandHelp {
         [self].into_iter().chain(below).collect()
     }
 
-    fn section(&self, common: &BTreeMap<&str, &str>) -> String {
-        let (shared, mut own): (Vec<_>, Vec<_>) =
-            self.entries.iter().map(String::as_str).partition(|entry| common.values().any(|it| is_same(it, entry)));
-        while own.pop_if(|last| ["", "Options:"].contains(last)).is_some() {}
-        let flags = Vec::from_iter(shared.into_iter().filter_map(flag)).join(" ");
-        let shared = if flags.is_empty() { flags } else { format!("\n\nCommon: {flags}") };
+    /// Returns the options that an earlier command has too, apart from the common ones.
+    fn repeated<'a>(&'a self, earlier: &CommandHelp, common: &BTreeMap<&str, &str>) -> Vec<&'a str> {
+        let is_parent = self.command.rsplit_once(' ').is_some_and(|(parent, _)| parent == earlier.command);
+        let options = self.entries.iter().map(String::as_str).filter(|it| flag(it).is_some() && !is_common(it, common));
+        let repeated = Vec::from_iter(options.filter(|option| earlier.entries.iter().any(|it| is_same(it, option))));
+        if is_parent || words(&repeated) >= REFERRED_WORDS_MIN { repeated } else { Vec::new() }
+    }
+
+    /// Leaves out the summary that the overview has, and the lines that say nothing about the command.
+    fn section(&self, earlier: &[CommandHelp], common: &BTreeMap<&str, &str>) -> String {
+        let shared = Vec::from_iter(self.entries.iter().map(String::as_str).filter(|entry| is_common(entry, common)));
+        let models = earlier.iter().rev().map(|model| (model.command.as_str(), self.repeated(model, common)));
+        let (model, repeated) = models.max_by_key(|(_, repeated)| words(repeated)).unwrap_or_default();
+        let overview = earlier.iter().take(1).flat_map(|all| &all.groups).flat_map(|(_, rows)| rows);
+        let usage = format!("Usage: {} [OPTIONS]", self.command);
+        let mut left_out = [["Options:", "Arguments:", &usage].as_slice(), &shared, &repeated].concat();
+        left_out.extend(overview.map(|(_, summary)| summary.as_str()));
+        let own = self.entries.iter().filter(|entry| !entry.is_empty() && !left_out.contains(&entry.as_str()));
+        let mut lines = Vec::from_iter(own.map(|entry| without_repeated_names(entry)));
+        for (title, options) in [(format!("As in {model}"), &repeated), ("Common".to_owned(), &shared)] {
+            let names = Vec::from_iter(options.iter().map(|option| names(option))).join(" ");
+            lines.extend((!options.is_empty()).then(|| format!("{title}: {names}")));
+        }
         let level = "#".repeat(self.command.split(' ').count().max(2));
-        format!("\n{level} {}\n\n```text\n{}{shared}\n```\n", self.command, own.join("\n"))
+        format!("\n{level} {}\n\n```text\n{}\n```\n", self.command, lines.join("\n"))
     }
 }
 
@@ -75,9 +99,35 @@ fn flag(entry: &str) -> Option<&str> {
     entry.split_whitespace().take(2).find(|word| is_option && word.starts_with("--"))
 }
 
-/// A short help has the description beside the option, and a long one below it.
+/// Shortens `--max-bytes <MAX_BYTES>` to `--max-bytes=…`.
+fn without_repeated_names(entry: &str) -> String {
+    static WITH_VALUE: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"--([\w.-]+) <([\w-]+)>(\.\.\.)?").expect("a pattern"));
+    let shortened = |found: &Captures<'_>| {
+        let is_repeated = found[1].replace('-', "_").eq_ignore_ascii_case(&found[2].replace('-', "_"));
+        if is_repeated && found.get(3).is_none() { format!("--{}=…", &found[1]) } else { found[0].to_owned() }
+    };
+    WITH_VALUE.replace_all(entry, shortened).into_owned()
+}
+
+/// Returns the names of an option, as `-b/--bootstrap-server`.
+fn names(option: &str) -> String {
+    let short = option.split_whitespace().next().and_then(|word| word.strip_suffix(','));
+    Vec::from_iter(short.into_iter().chain(flag(option))).join("/")
+}
+
+fn words(options: &[&str]) -> usize {
+    options.iter().flat_map(|option| option.split_whitespace()).count()
+}
+
+/// Ignores short names. A short help has the description beside the option, and a long one below it.
 fn is_same(left: &str, right: &str) -> bool {
-    left.split_whitespace().eq(right.split_whitespace())
+    let is_short = |word: &&str| !word.starts_with("--");
+    left.split_whitespace().skip_while(is_short).eq(right.split_whitespace().skip_while(is_short))
+}
+
+fn is_common(entry: &str, common: &BTreeMap<&str, &str>) -> bool {
+    flag(entry).and_then(|name| common.get(name)).is_some_and(|text| is_same(text, entry))
 }
 
 /// Returns the most frequent text of each common option, by its name.
@@ -105,11 +155,10 @@ fn commands_are_those_of_the_help() {
         }
     }
     let common = common_options(&all);
-    let options = Vec::from_iter(common.values().copied()).join("\n");
-    let _ = write!(
-        text,
-        "\n## Common options\n\nA command's line `Common:` names those that it takes.\n\n```text\n{options}\n```\n"
-    );
-    text.extend(all.iter().map(|help| help.section(&common)));
+    let options =
+        Vec::from_iter(common.values().map(|text| format!("      --{}", text.split_once("--").unwrap_or_default().1)))
+            .join("\n");
+    let _ = write!(text, "\n## Common options\n\n```text\n{}\n```\n", without_repeated_names(&options));
+    text.extend(all.iter().enumerate().map(|(index, help)| help.section(&all[..index], &common)));
     keep_part("commands.md", "commands", &text);
 }

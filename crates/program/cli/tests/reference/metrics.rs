@@ -75,9 +75,11 @@ fn declared() -> BTreeMap<String, Declared> {
 
 #[test]
 fn metrics_are_those_that_the_crates_declare() {
-    let mut text = "| metric | type | labels | value |\n|---|---|---|---|\n".to_owned();
+    let mut text = "| metric | labels | value |\n|---|---|---|\n".to_owned();
     for (name, Declared { kind, labels, doc }) in declared() {
-        let _ = writeln!(text, "| `{name}` | {kind} | {labels} | {} |", cell(&doc));
+        let usual = if name.ends_with("_total") { "counter" } else { "gauge" };
+        let kind = if kind == usual { String::new() } else { format!(" ({kind})") };
+        let _ = writeln!(text, "| `{name}`{kind} | {labels} | {} |", cell(&doc));
     }
     keep_part("metrics.md", "metrics", &text);
 }
