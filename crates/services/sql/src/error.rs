@@ -29,8 +29,15 @@ impl PartialEq for Span {
 pub struct SqlError {
     message: String,
     span: Option<Span>,
-    /// Whether an expression names a column or a source that its query lacks.
-    is_unknown_name: bool,
+    pub(crate) unknown_name: Option<UnknownName>,
+}
+
+/// A column or a source that an expression names, and that its query lacks.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum UnknownName {
+    /// It has no quotes, and nearly equals a known name.
+    Misspelt,
+    Other,
 }
 
 pub(crate) type Checked<T> = Result<T, SqlError>;
@@ -41,7 +48,7 @@ impl Span {
     }
 
     pub(crate) fn error(self, message: impl Display) -> SqlError {
-        SqlError { message: message.to_string(), span: Some(self), is_unknown_name: false }
+        SqlError { message: message.to_string(), span: Some(self), unknown_name: None }
     }
 
     /// Returns the error for a part of SQL that this dialect lacks.
@@ -53,7 +60,7 @@ impl Span {
 impl SqlError {
     /// Returns an error that belongs to no place in the statement.
     pub fn new(message: impl Display) -> SqlError {
-        SqlError { message: message.to_string(), span: None, is_unknown_name: false }
+        SqlError { message: message.to_string(), span: None, unknown_name: None }
     }
 
     /// Returns the error for a feature of databases in a query that the operators of a stream compute.
@@ -70,16 +77,16 @@ impl SqlError {
 
     /// Adds to an error about a name why that name may be unknown.
     pub(crate) fn with_remark_on_name(self, remark: &str) -> SqlError {
-        let is_new = self.is_unknown_name && !self.message.contains(remark);
+        let is_new = self.is_unknown_name() && !self.message.contains(remark);
         if is_new { SqlError { message: format!("{} ({remark})", self.message), ..self } } else { self }
     }
 
     pub(crate) fn is_unknown_name(&self) -> bool {
-        self.is_unknown_name
+        self.unknown_name.is_some()
     }
 
-    pub(crate) fn of_unknown_name(self) -> SqlError {
-        SqlError { is_unknown_name: true, ..self }
+    pub(crate) fn of_unknown_name(self, kind: UnknownName) -> SqlError {
+        SqlError { unknown_name: Some(kind), ..self }
     }
 
     /// Gives the error a place if it has none.

@@ -1,11 +1,13 @@
-//! Notices the records of an undeclared topic that its inferred columns show incompletely or ambiguously.
+//! Notices the records of an undeclared topic that need wider columns, or that its columns show incompletely or ambiguously.
 
 use super::output::ResultSink;
 use super::query::FetchedRecord;
 use crate::catalog::Relation;
-use crate::error::Checked;
+use crate::error::{Checked, SqlError, UnknownName};
+use crate::expression::NameUses;
 use crate::formats::{
-    EnvelopeTypes, JsonSurprises, RecordFormat, RecordFrame, SchemaHeaders, SchemaStore, text, with_fields_of,
+    EnvelopeTypes, JsonSurprises, RecordFormat, RecordFrame, SchemaHeaders, SchemaStore, text, widened_columns,
+    with_fields_of, with_wider_leaves,
 };
 use crate::plan::{PlannedSource, SourceField};
 use crate::types::SqlType;
@@ -17,8 +19,11 @@ use std::collections::BTreeSet;
 const WARNINGS_MAX: usize = 20;
 const FRAMES_MAX: usize = 1000;
 
+type Columns = Vec<(String, SqlType)>;
+
 #[derive(Default)]
 pub(crate) struct RecordDoubts {
+    pub(crate) uses: NameUses,
     /// Each is there once.
     warnings: Vec<String>,
     /// The number of those that were shown.
@@ -76,34 +81,54 @@ fn used_columns(source: &PlannedSource) -> impl Iterator<Item = &(String, SqlTyp
 }
 
 impl RecordDoubts {
-    /// Checks the key of a record, and the schema of its value.
+    pub(crate) fn of(uses: NameUses) -> RecordDoubts {
+        RecordDoubts { uses, ..RecordDoubts::default() }
+    }
+
+    /// Returns the relation with wider columns, if the record needs those. The query then has to begin anew.
     pub(crate) fn check(
         &mut self,
         source: &PlannedSource,
         record: FetchedRecord<'_>,
         checked: &mut CheckedSchemas,
         schemas: &dyn SchemaStore,
-    ) -> Checked<()> {
-        record.key.iter().for_each(|key| self.check_key(source, key));
-        if source.relation.is_undeclared()
-            && let Some(SqlType::Struct(fields)) = checked.new_type(&source.relation, record, schemas)?
-        {
-            self.check_names(source, fields.iter().map(|(name, _)| name.as_str()));
-            for (name, of) in used_columns(source) {
-                if fields.iter().any(|field| field.0 == *name && with_fields_of(of, &field.1) != *of) {
-                    self.add(format!("Some records have a schema that no sample has, with more in {name} than the column shows. To see it, declare the column."));
-                }
-            }
-        }
-        Ok(())
+    ) -> Checked<Option<Relation>> {
+        self.check_key(source, record);
+        let relation = &source.relation;
+        let columns = match *record.value {
+            Some(json) if relation.is_inferred() => self.check_json(source, json)?,
+            Some(_) if relation.is_undeclared() => match checked.new_type(relation, record, schemas)? {
+                Some(SqlType::Struct(fields)) => self.check_type(source, &fields)?,
+                _ => None,
+            },
+            Some(_) | None => None,
+        };
+        Ok(columns.map(|columns| {
+            let mut wider = relation.clone();
+            wider.value.columns = columns;
+            wider
+        }))
     }
 
-    /// Checks a value of plain JSON, and returns whether a column needs a wider type of number for it.
-    pub(crate) fn check_json(&mut self, source: &PlannedSource, value: Option<&[u8]>) -> bool {
+    fn check_type(&mut self, source: &PlannedSource, fields: &[(String, SqlType)]) -> Checked<Option<Columns>> {
+        self.check_names(source, fields.iter().map(|(name, _)| name.as_str()))?;
+        let columns = with_wider_leaves(&source.relation.value.columns, fields);
+        let mut is_wider = false;
+        for known in used_columns(source) {
+            let (name, of) = columns.iter().find(|(name, _)| *name == known.0).unwrap_or(known);
+            is_wider |= *of != known.1;
+            if fields.iter().any(|field| field.0 == *name && with_fields_of(of, &field.1) != *of) {
+                self.add(format!("Some records have a schema that no sample has, with more in {name} than the column shows. To read it, declare the column with CREATE STREAM."));
+            }
+        }
+        Ok(is_wider.then_some(columns))
+    }
+
+    fn check_json(&mut self, source: &PlannedSource, value: &[u8]) -> Checked<Option<Columns>> {
         let is_raw = source.fields.contains(&SourceField::ValueText) && used_columns(source).next().is_none();
-        let value = value.filter(|_| source.relation.is_inferred() && !is_raw);
-        let Some(present) = value.and_then(|value| members(text(value).ok()?.trim_ascii())) else { return false };
-        self.check_names(source, present.iter().map(|(name, _)| &**name));
+        let json = text(value).ok().filter(|_| !is_raw || !self.uses.outer.is_empty());
+        let Some(present) = json.and_then(|json| members(json.trim_ascii())) else { return Ok(None) };
+        self.check_names(source, present.iter().map(|(name, _)| &**name))?;
         let mut has_wider_number = false;
         for (name, of) in used_columns(source) {
             let mut surprises = JsonSurprises::default();
@@ -123,12 +148,7 @@ impl RecordDoubts {
             }
             has_wider_number |= surprises.has_wider_number;
         }
-        has_wider_number
-    }
-
-    /// Notes a number that is wider than its column, in a query that cannot begin anew.
-    pub(super) fn note_wider_number(&mut self, topic: &str) {
-        self.add(format!("Some records of {topic} have a wider number than the samples in a column of integers. To read it, declare the column as DOUBLE."));
+        Ok(has_wider_number.then(|| widened_columns(&source.relation.value.columns, value)).flatten())
     }
 
     /// Shows the warnings that are new.
@@ -137,7 +157,9 @@ impl RecordDoubts {
         self.reported = self.warnings.len();
     }
 
-    fn check_key(&mut self, source: &PlannedSource, key: &[u8]) {
+    /// Is all that a record needs whose value is like one that was checked.
+    pub(crate) fn check_key(&mut self, source: &PlannedSource, record: FetchedRecord<'_>) {
+        let Some(key) = *record.key else { return };
         let relation = &source.relation;
         if source.fields.contains(&SourceField::KeyText) && !(self.has_binary_key && self.has_lookalike_key) {
             match str::from_utf8(key) {
@@ -160,19 +182,30 @@ impl RecordDoubts {
     }
 
     /// A field that is no column matters to a query that reads all columns, or whose statement may have meant it by a name.
-    fn check_names<'a>(&mut self, source: &PlannedSource, names: impl Iterator<Item = &'a str>) {
-        let Relation { topic, value, other_names, .. } = &source.relation;
+    fn check_names<'a>(&mut self, source: &PlannedSource, names: impl Iterator<Item = &'a str>) -> Checked<()> {
+        let Relation { topic, value, .. } = &source.relation;
         let reads_all = used_columns(source).count() == value.columns.len();
         let is_column = |at: usize, name: &str| {
             value.columns.iter().cycle().skip(at).take(value.columns.len()).any(|it| it.0 == name)
         };
         for (at, name) in names.enumerate() {
-            let matters = reads_all || other_names.iter().any(|own| own.eq_ignore_ascii_case(name));
-            if matters && !is_column(at, name) && self.warnings.len() < WARNINGS_MAX {
+            let may_mean = |own: &String| own.eq_ignore_ascii_case(name) && !is_column(at, own);
+            let matters = reads_all || self.uses.unqualified.iter().any(may_mean);
+            if !matters || is_column(at, name) {
+                continue;
+            }
+            if self.uses.outer.iter().any(may_mean) {
+                let sentence = format!(
+                    "a subquery takes {name} from the query around it, but some records of {topic} have this field too; write the source before the name"
+                );
+                return Err(SqlError::new(sentence).of_unknown_name(UnknownName::Other));
+            }
+            if self.warnings.len() < WARNINGS_MAX {
                 let name = name.chars().take(100).collect::<String>();
                 self.add(format!("Some records of {topic} have the field {name:?}, but no sample, so the result lacks it. To read it, write source.{name:?}."));
             }
         }
+        Ok(())
     }
 
     fn add(&mut self, warning: String) {

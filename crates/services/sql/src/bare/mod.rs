@@ -12,5 +12,5 @@ pub(crate) use order::ColumnTimes;
 pub use output::{CsvMarks, ResultColumn, ResultSink};
 pub(crate) use output::{list, text};
 pub(crate) use query::{BareQuery, FetchedRecord};
-pub(crate) use resumed::ResumedResult;
+pub(crate) use resumed::{ResumedResult, changed_rows};
 pub(crate) use survey::TopicSurvey;

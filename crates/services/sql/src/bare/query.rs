@@ -1,11 +1,9 @@
 //! Runs the topology of a bare `SELECT`, and turns its changes into the rows that a person sees.
 
-use super::doubts::{CheckedSchemas, RecordDoubts};
 use super::order::{ColumnTimes, DeferredDeletions};
 use super::output::{ResultColumn, ResultSink};
 use crate::budget::QueryBudget;
 use crate::error::{Checked, SqlError};
-use crate::formats::SchemaStore;
 use crate::plan::QueryPlan;
 use crate::settings::TOLERANCE;
 use crate::syntax::tree::{RelationKind, Select};
@@ -36,7 +34,7 @@ struct ProducedRows {
 }
 
 pub(crate) struct BareQuery {
-    plan: Arc<QueryPlan>,
+    pub(crate) plan: Arc<QueryPlan>,
     execution: Execution,
     operators: InProcess,
     produced: Arc<Mutex<ProducedRows>>,
@@ -45,10 +43,6 @@ pub(crate) struct BareQuery {
     table_bytes: usize,
     budget: Arc<QueryBudget>,
     early_rows: Arc<EarlyRows>,
-    doubts: RecordDoubts,
-    /// One for each source.
-    checked: Vec<CheckedSchemas>,
-    schemas: Arc<dyn SchemaStore>,
     /// The times by which its reader has to order the records, unless those are their timestamps.
     pub(crate) times: Option<Rc<ColumnTimes>>,
     deletions: DeferredDeletions,
@@ -56,7 +50,9 @@ pub(crate) struct BareQuery {
     is_finished: bool,
     /// What the budget was last charged.
     held_bytes: usize,
-    rows_left: u64,
+    pub(crate) rows_left: u64,
+    /// Whether it shows no rows, because an earlier run of its statement has shown them.
+    pub(crate) is_silent: bool,
     records: u64,
 }
 
@@ -92,8 +88,6 @@ impl BareQuery {
             ),
             times: ColumnTimes::of(&plan, surroundings).map(Rc::new),
             deletions: DeferredDeletions::default(),
-            checked: plan.sources.iter().map(|_| CheckedSchemas::default()).collect(),
-            schemas: surroundings.schemas.clone(),
             plan,
             execution,
             produced,
@@ -101,7 +95,7 @@ impl BareQuery {
             table_bytes: 0,
             budget,
             early_rows,
-            doubts: RecordDoubts::default(),
+            is_silent: false,
             is_finished: false,
             held_bytes: 0,
             rows_left: select.limit.unwrap_or(u64::MAX),
@@ -127,16 +121,8 @@ impl BareQuery {
 
     pub(crate) fn process(&mut self, record: FetchedRecord<'_>, out: &mut dyn ResultSink) -> Flow {
         self.budget.next_row()?;
-        let sources = self.plan.sources.iter().zip(&mut self.checked);
-        for (source, checked) in sources.filter(|(source, _)| source.relation.topic == record.topic) {
+        for source in self.plan.sources.iter().filter(|source| source.relation.topic == record.topic) {
             self.budget.admit(source.row_estimate()(*record.value))?;
-            self.doubts.check(source, record, checked, &*self.schemas)?;
-            if self.doubts.check_json(source, *record.value) {
-                self.doubts.note_wider_number(&source.relation.topic);
-            }
-        }
-        if self.execution == Execution::Following {
-            self.doubts.report(out);
         }
         match &self.times {
             Some(times) => self.deletions.admit(owned(record), times).into_iter().try_for_each(|due| self.pass(due))?,
@@ -191,7 +177,6 @@ impl BareQuery {
     }
 
     pub(crate) fn report_losses(&mut self, out: &mut dyn ResultSink) {
-        self.doubts.report(out);
         let ProducedRows { skipped, first_skipped, .. } = &*self.produced.lock();
         if let Some(first) = first_skipped {
             out.warn(&format!("Records that failed were skipped: {skipped}. The first: {first}."));
@@ -238,6 +223,9 @@ impl BareQuery {
     }
 
     fn show(&mut self, show: impl FnOnce() -> ControlFlow<()>) -> ControlFlow<()> {
+        if self.is_silent {
+            return ControlFlow::Continue(());
+        }
         let Some(left) = self.rows_left.checked_sub(1) else { return ControlFlow::Break(()) };
         self.rows_left = left;
         show()

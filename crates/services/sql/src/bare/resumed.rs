@@ -1,4 +1,4 @@
-//! Lets a `SELECT` begin anew with wider numbers after it has shown rows. Those rows must come again, and are not shown twice.
+//! Lets a `SELECT` begin anew with wider columns after it has shown rows. One that ends must compute those rows again.
 
 use super::output::{ResultColumn, ResultSink};
 use crate::error::{Checked, SqlError};
@@ -16,6 +16,12 @@ pub(crate) struct ResumedResult<'a> {
     digest: FoldHasher<'static>,
     /// The number and the digest of the rows of earlier runs, until the present run has repeated them.
     shown: Option<(u64, u64)>,
+}
+
+pub(crate) fn changed_rows() -> SqlError {
+    SqlError::new(
+        "a field that was taken for an integer has a fraction, which changes the rows so far; cast the field to DOUBLE",
+    )
 }
 
 fn new_digest() -> FoldHasher<'static> {
@@ -47,11 +53,11 @@ impl<'a> ResumedResult<'a> {
 
     /// Fails unless the last run has repeated the rows that were shown.
     pub(crate) fn check(&self) -> Checked<()> {
-        self.shown.map_or(Ok(()), |_| {
-            Err(SqlError::new(
-                "a field that was taken for an integer has a fraction, which changes the rows so far; cast the field to DOUBLE",
-            ))
-        })
+        self.shown.map_or(Ok(()), |_| Err(changed_rows()))
+    }
+
+    pub(crate) fn has_rows(&self) -> bool {
+        self.rows > 0
     }
 }
 

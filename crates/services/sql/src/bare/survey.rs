@@ -191,7 +191,6 @@ impl TopicSurvey {
             key,
             value,
             json_columns: Vec::new(),
-            other_names: Vec::new(),
             headers: Vec::new(),
             is_key_implicit: true,
             window: None,

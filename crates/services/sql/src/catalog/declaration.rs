@@ -39,7 +39,6 @@ pub(crate) fn declared(
         value: layout(Part::Value)?,
         headers: Vec::new(),
         json_columns: Vec::new(),
-        other_names: Vec::new(),
         is_key_implicit: options.flag("IMPLICIT_KEY")?.unwrap_or(false),
         window: options.window()?,
         time: None,

@@ -21,8 +21,6 @@ pub(crate) struct Relation {
     pub(crate) headers: Vec<HeaderColumn>,
     /// The value columns that were declared as `JSON`. In plain JSON only some are, because a string loses its quotes.
     pub(crate) json_columns: Vec<String>,
-    /// For an undeclared topic, the names in the statement that are none of its columns. Each may mean a field that no sample has.
-    pub(crate) other_names: Vec<String>,
     /// Whether `*` leaves the key out, and a result keeps it unasked. That holds for a topic that was not declared.
     pub(crate) is_key_implicit: bool,
     pub(crate) window: Option<KeyWindow>,

@@ -42,7 +42,6 @@ pub(super) fn derived(
         value: layout(Part::Value, &values, source, options, settings)?,
         headers: Vec::new(),
         json_columns: Vec::new(),
-        other_names: Vec::new(),
         is_key_implicit: source.is_key_implicit && plan.keeps_source_key(),
         window: plan.window(),
         time: None,

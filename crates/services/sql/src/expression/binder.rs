@@ -1,13 +1,14 @@
 //! Resolves the names in a term and checks its types.
 
 use super::coercions::{comparable, compared, listed, ordered, text_literal, unify};
-use super::{ColumnScope, Expression, Operator, SubqueryPlanner};
+use super::{ColumnScope, Expression, NameUses, Operator, ScopeColumn, SubqueryPlanner};
 use crate::error::{Checked, Span, suggestion};
 use crate::syntax::tree::{Arithmetic, Comparison, Identifier, NamedWindow, Term, TermForm};
 use crate::types::{
     NamedTypes, SqlType, arithmetic_type, can_cast, cast_target, first_repeated, names_json, refuse_json_parts,
 };
 use ottla_connector::Value;
+use std::cell::RefCell;
 
 /// What the meaning of a term depends on, beside the names in it.
 #[derive(Clone, Copy, Default)]
@@ -24,6 +25,8 @@ pub(crate) struct BindingRules<'a> {
     pub(crate) now_ms: Option<i64>,
     /// Present if the operators of a `SELECT` that ends compute the term.
     pub(crate) finite: Option<&'a dyn SubqueryPlanner>,
+    /// Present if a source may have columns that come from samples.
+    pub(crate) uses: Option<&'a RefCell<NameUses>>,
 }
 
 pub(crate) struct Binder<'a> {
@@ -118,21 +121,32 @@ impl<'a> Binder<'a> {
 
     fn named(&self, name: &Identifier) -> Checked<Expression> {
         let mut parameters = self.parameters.iter().rev().enumerate();
-        match parameters.find(|(_, (known, _))| *known == name.name()) {
-            Some((at, (_, of))) => Ok(Expression::leaf(Operator::Parameter(at), of.clone(), name.span)),
-            None => match self.scope.column(None, name) {
-                Err(error) if error.is_unknown_name() => self.scope.outer_column(None, name).unwrap_or(Err(error)),
-                found => found.map(|column| column.value.clone()),
-            },
+        if let Some((at, (_, of))) = parameters.find(|(_, (known, _))| *known == name.name()) {
+            return Ok(Expression::leaf(Operator::Parameter(at), of.clone(), name.span));
         }
+        self.note(|uses| _ = uses.unqualified.insert(name.typed.clone()));
+        match self.scope.column(None, name) {
+            Err(error) if error.is_unknown_name() => {
+                let outer = self.outer_column(self.scope, None, name).ok_or(error)?;
+                self.note(|uses| _ = uses.outer.insert(name.typed.clone()));
+                outer
+            }
+            found => found.map(|column| self.used(column)),
+        }
+    }
+
+    /// Returns what a column stands for.
+    pub(crate) fn used(&self, column: &ScopeColumn) -> Expression {
+        self.note(|uses| _ = uses.found.insert(column.name.clone()));
+        column.value.clone()
     }
 
     /// Binds `source.column`. If no source has the first name, the dot means the field of a struct, as `->` does.
     fn dotted(&mut self, left: &Term, name: &Identifier) -> Checked<Expression> {
         let whole = match &left.form {
             TermForm::Column(first) => match self.scope.source(first) {
-                Some(source) => return Ok(self.scope.column(Some(source), name)?.value.clone()),
-                None => match self.scope.outer_column(Some(first), name) {
+                Some(source) => return Ok(self.used(self.scope.column(Some(source), name)?)),
+                None => match self.outer_column(self.scope, Some(first), name) {
                     Some(Ok(column)) => return Ok(column),
                     outer => self
                         .named(first)
@@ -147,7 +161,24 @@ impl<'a> Binder<'a> {
 
     fn field(&self, whole: &Expression, name: &Identifier) -> Checked<(Operator, SqlType)> {
         let is_declared = self.scope.declared.len() == self.scope.sources.len();
-        if is_declared { field(whole, name) } else { spelled_field(whole, name) }
+        if is_declared { self.declared_field(whole, name) } else { self.spelled_field(whole, name) }
+    }
+
+    /// Like [`Binder::declared_field`], but a field with exactly this spelling comes first.
+    pub(super) fn spelled_field(&self, whole: &Expression, name: &Identifier) -> Checked<(Operator, SqlType)> {
+        let fields = if let SqlType::Struct(fields) = &whole.of { &fields[..] } else { &[] };
+        self.declared_field(whole, &name.as_spelled(fields.iter().map(|(name, _)| name.as_str())))
+    }
+
+    fn declared_field(&self, whole: &Expression, name: &Identifier) -> Checked<(Operator, SqlType)> {
+        let SqlType::Struct(fields) = &whole.of else {
+            return Err(name.span.error(format!("only a struct has fields, but {name} is taken from {}", whole.of)));
+        };
+        let names = || fields.iter().map(|(name, _)| name.as_str());
+        let unknown = || name.unknown(format!("the struct has no field {name}"), &suggestion(&name.typed, names()));
+        let at = name.position(names()).ok_or_else(unknown)?;
+        self.note(|uses| _ = uses.found.insert(fields[at].0.clone()));
+        Ok((Operator::Field(at), fields[at].1.clone()))
     }
 
     /// Checks and converts the operands of an operator. Returns it with the type of its result.
@@ -253,23 +284,6 @@ fn expect_number(operand: &Expression) -> Checked<SqlType> {
         return Err(operand.span.error(format!("a sign needs a number, but this is {}", operand.of)));
     }
     Ok(operand.of.clone())
-}
-
-/// Like [`field`], but a field with exactly this spelling comes first.
-pub(super) fn spelled_field(whole: &Expression, name: &Identifier) -> Checked<(Operator, SqlType)> {
-    let fields = if let SqlType::Struct(fields) = &whole.of { &fields[..] } else { &[] };
-    field(whole, &name.as_spelled(fields.iter().map(|(name, _)| name.as_str())))
-}
-
-fn field(whole: &Expression, name: &Identifier) -> Checked<(Operator, SqlType)> {
-    let SqlType::Struct(fields) = &whole.of else {
-        return Err(name.span.error(format!("only a struct has fields, but {name} is taken from {}", whole.of)));
-    };
-    let names = || fields.iter().map(|(name, _)| name.as_str());
-    let unknown = || {
-        name.span.error(format!("the struct has no field {name}{}", suggestion(&name.typed, names()))).of_unknown_name()
-    };
-    name.position(names()).map(|at| (Operator::Field(at), fields[at].1.clone())).ok_or_else(unknown)
 }
 
 pub(super) fn subscript(operands: &mut [Expression]) -> Checked<SqlType> {

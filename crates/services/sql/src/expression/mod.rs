@@ -12,6 +12,7 @@ mod scope;
 mod spellings;
 mod subqueries;
 mod tree;
+mod uses;
 
 pub(crate) use binder::{Binder, BindingRules};
 pub(crate) use correlated::OUTER_COLUMNS;
@@ -19,3 +20,4 @@ pub(crate) use evaluate::EvaluationRules;
 pub(crate) use scope::{ColumnScope, ScopeColumn};
 pub(crate) use subqueries::{SubqueryPlanner, SubqueryResult, SubqueryRows, SubqueryUse};
 pub(crate) use tree::{Expression, Operator};
+pub(crate) use uses::NameUses;

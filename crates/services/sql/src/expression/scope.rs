@@ -1,7 +1,7 @@
 //! The columns that an expression can name.
 
 use super::{Expression, Operator};
-use crate::error::{Checked, Span, suggestion};
+use crate::error::{Checked, Span, SqlError, UnknownName, suggestion};
 use crate::syntax::tree::{Identifier, Term, TermForm};
 use crate::types::SqlType;
 
@@ -31,6 +31,14 @@ pub(crate) struct ColumnScope {
     pub(crate) declared: Vec<usize>,
 }
 
+impl Identifier {
+    /// Returns the error for a name that its query lacks. `hint` is a result of [`suggestion`].
+    pub(super) fn unknown(&self, sentence: String, hint: &str) -> SqlError {
+        let kind = if hint.ends_with('?') && !self.is_quoted { UnknownName::Misspelt } else { UnknownName::Other };
+        self.span.error(sentence + hint).of_unknown_name(kind)
+    }
+}
+
 impl ColumnScope {
     /// Returns the position of a further source. Only those without a name may be alike.
     pub(crate) fn add_source(&mut self, name: String, span: Span) -> Checked<usize> {
@@ -57,9 +65,9 @@ impl ColumnScope {
         matches!(&term.form, TermForm::Column(name) if is_all(name) && self.column(None, name).is_err_and(|it| it.is_unknown_name()))
     }
 
-    pub(crate) fn unknown_source(&self, name: &Identifier) -> crate::error::SqlError {
+    pub(crate) fn unknown_source(&self, name: &Identifier) -> SqlError {
         let hint = suggestion(&name.typed, self.sources.iter().map(String::as_str));
-        name.span.error(format!("the query has no source {name}{hint}")).of_unknown_name()
+        name.unknown(format!("the query has no source {name}"), &hint)
     }
 
     /// Returns the column with a name, in one source or in all. A column without a source hides those of the sources.
@@ -88,7 +96,7 @@ impl ColumnScope {
                 let nearest = Some(suggestion(&name.typed, names())).filter(|hint| hint.ends_with('?'));
                 let hint = nearest.unwrap_or_else(|| suggestion(&name.typed, listed));
                 let quotes = if name.is_quoted { "; a text needs single quotes" } else { "" };
-                Err(name.span.error(format!("there is no column {name}{quotes}{hint}")).of_unknown_name())
+                Err(name.unknown(format!("there is no column {name}{quotes}"), &hint))
             }
             (several, None) => {
                 let full =

@@ -72,7 +72,11 @@ impl Binder<'_> {
         if has_time {
             term.operands.iter().zip(&mut operands).try_for_each(|(term, operand)| as_timestamp(term, operand))?;
         }
-        calculated(operator, operands, term.span)
+        let result = calculated(operator, operands, term.span)?;
+        if operator == Arithmetic::Divide {
+            self.note_division(&result);
+        }
+        Ok(result)
     }
 
     /// Adds an interval with months to a time, subtracts it from one, or multiplies it. `at` is its position among the operands.
@@ -134,7 +138,7 @@ impl Binder<'_> {
             }
             (SqlType::Struct(_), Some(name)) => {
                 let name = Identifier { typed: name.to_owned(), is_quoted: false, span: step.span };
-                let (operator, of) = binder::spelled_field(&whole, &name)?;
+                let (operator, of) = self.spelled_field(&whole, &name)?;
                 whole.within(operator, of)
             }
             (of, _) => {

@@ -132,3 +132,18 @@ pub(crate) fn with_fields_of(first: &SqlType, second: &SqlType) -> SqlType {
     };
     if both.is_too_large() { first.clone() } else { both }
 }
+
+/// Returns the same fields at any depth, with types that also hold the values of another record type where there are such.
+pub(crate) fn with_wider_leaves(known: &[(String, SqlType)], other: &[(String, SqlType)]) -> Vec<(String, SqlType)> {
+    fn wider(known: &SqlType, other: &SqlType) -> SqlType {
+        match (known, other) {
+            (SqlType::Struct(known), SqlType::Struct(other)) => SqlType::Struct(with_wider_leaves(known, other)),
+            (SqlType::Array(known), SqlType::Array(other)) => SqlType::array(wider(known, other)),
+            (SqlType::Map(keys, known), SqlType::Map(_, other)) => SqlType::map((**keys).clone(), wider(known, other)),
+            _ => known.common(other).unwrap_or_else(|| known.clone()),
+        }
+    }
+    let mut fields = merged_fields(known, other, wider);
+    fields.truncate(known.len());
+    fields
+}

@@ -1,7 +1,6 @@
 //! A session, and which code carries out each statement.
 
 use super::catalog_topic::{CATALOG_TOPIC, CatalogSnapshot};
-use super::samples::StatementSamples;
 use super::topics::ClusterTopics;
 use super::workers::ConnectApi;
 use crate::bare::ResultSink;
@@ -74,12 +73,12 @@ impl SqlSession {
         if let StatementTree::Set { name, value } = &statement.tree {
             return self.settings.set(name, value.as_deref()).map_err(|error| error.or_at(statement.span));
         }
-        self.topics.samples.replace(StatementSamples::of(statement.text()));
+        self.topics.samples.take();
         let mut snapshot = self.snapshot(statement, out)?;
         let catalog = &snapshot.catalog;
         let definer = self.definer(catalog);
         match &statement.tree {
-            StatementTree::Select(select) => self.topics.with_rare_fields(|| self.select(definer, select, out)),
+            StatementTree::Select(select) => self.select(definer, select, out),
             StatementTree::Create(create) => self.define(definer.create(statement, create)?, &mut snapshot, out),
             StatementTree::InsertSelect { target, select } => {
                 self.define(definer.insert_select(statement, target, select)?, &mut snapshot, out)
@@ -99,9 +98,7 @@ impl SqlSession {
             StatementTree::Describe(name) => super::listings::describe(definer, name, out),
             StatementTree::DescribeFunction(name) => super::listings::describe_function(name, out),
             StatementTree::ExplainQuery(name) => self.explain_query(catalog, name, out),
-            StatementTree::ExplainSelect(select) => {
-                self.topics.with_rare_fields(|| self.explain_select(definer, select, out))
-            }
+            StatementTree::ExplainSelect(select) => self.explain_select(definer, select, out),
             StatementTree::Set { .. } => Ok(()),
             StatementTree::AssertRow(_) | StatementTree::AssertDeletion(_) | StatementTree::AssertNoMore(_) => {
                 Err(statement.span.error("ASSERT belongs into a file for ottla sql test"))

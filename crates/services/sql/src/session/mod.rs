@@ -5,6 +5,7 @@ mod by_key;
 mod catalog_topic;
 mod changes;
 mod dispatch;
+mod following;
 mod gate;
 mod insert;
 mod listings;

@@ -14,7 +14,7 @@ pub(crate) mod tree;
 
 pub use statement::{Statement, parse, parse_with};
 pub use tokens::is_complete;
-pub(crate) use tokens::{may_divide_integers, quoted_name, quoted_text, unqualified_names};
+pub(crate) use tokens::{quoted_name, quoted_text};
 
 pub(crate) use expression::unit_ms;
 pub(crate) use intervals::read_interval;

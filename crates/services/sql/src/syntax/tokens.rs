@@ -1,7 +1,6 @@
 //! Splits a script into words, literals and symbols.
 
 use crate::error::{Checked, Span};
-use std::collections::BTreeSet;
 
 /// Longer symbols come first.
 const SYMBOLS: [&str; 32] = [
@@ -89,34 +88,6 @@ pub fn is_complete(text: &str) -> bool {
             Err(_) => return !text[tokens.at..].starts_with(['\'', '"', '`', '/']) && text.trim_end().ends_with(';'),
         }
     }
-}
-
-/// Returns whether a text has a division by anything but a number with a point.
-pub(crate) fn may_divide_integers(text: &str) -> bool {
-    token_kinds(text).windows(2).any(|pair| {
-        pair[0] == TokenKind::Symbol("/") && !matches!(pair[1], TokenKind::Number(digits) if digits.contains('.'))
-    })
-}
-
-/// Returns the words of a text that may be columns without their source.
-pub(crate) fn unqualified_names(text: &str) -> BTreeSet<String> {
-    let mut kinds = token_kinds(text);
-    kinds.push(TokenKind::End);
-    let name = |three: &[TokenKind<'_>]| match three {
-        [TokenKind::Symbol("." | "->" | "::"), ..] | [.., TokenKind::Symbol("(" | ".")] => None,
-        [TokenKind::Word(before), ..] if ["AS", "FROM", "JOIN"].iter().any(|it| it.eq_ignore_ascii_case(before)) => {
-            None
-        }
-        [_, TokenKind::Word(name), _] => Some((*name).to_owned()),
-        [_, TokenKind::QuotedName(name), _] => Some(name.clone()),
-        _ => None,
-    };
-    kinds.windows(3).filter_map(name).collect()
-}
-
-fn token_kinds(text: &str) -> Vec<TokenKind<'_>> {
-    let mut tokens = Tokenizer::new(text);
-    std::iter::from_fn(|| tokens.next_token().ok().map(|it| it.kind).filter(|it| *it != TokenKind::End)).collect()
 }
 
 /// Returns a name as a statement writes it, whatever its characters are.

@@ -105,6 +105,7 @@ fn unusual_json_changes_no_result_in_silence_wherever_it_stands() {
         "SELECT JSON_BUILD_OBJECT('s', s, 'o', o) FROM t",
         "SELECT SUM(o->n), SUM(item.n / 2) FROM t, UNNEST(o->list) item",
         "SELECT SUM(n / 2) FROM t WINDOW TUMBLING (SIZE 1 DAY)",
+        "SELECT (SELECT COUNT(*) FROM t WHERE rare = 1) FROM (SELECT 1 AS rare)",
     ];
     for (old, new) in changes.iter().flat_map(|(old, all)| all.iter().map(move |new| (old, new))) {
         assert_independent(usual.as_bytes(), usual.replacen(old, new, 1).as_bytes(), &|_| {}, &selects);
@@ -155,6 +156,30 @@ fn second_record_type_changes_no_result_in_silence_wherever_it_stands() {
     for [usual, unusual] in EVENTS {
         assert_independent(usual, unusual, &register_event_types, &["SELECT * FROM t", "SELECT SUM(total) FROM t"]);
     }
+}
+
+#[test]
+fn subquery_does_not_take_an_unsampled_field_from_the_query_around_it() {
+    let bench = with_values([&br#"{"n":1}"#[..], br#"{"n":2,"rare":1}"#]);
+
+    for test in ["rare = 1", "ROWVAL->>'n' = rare::text"] {
+        let select = format!("SELECT (SELECT COUNT(*) FROM t WHERE {test}) FROM (SELECT 1 AS rare)");
+        let error = bench.with_samples(1, &select).err().unwrap();
+        assert!(error.is_unknown_name() && error.to_string().starts_with("a subquery takes rare"), "{error}");
+    }
+}
+
+#[test]
+fn unsampled_record_type_widens_the_numbers_of_a_column() {
+    let bench = with_values([&b"\0\0\0\0\x01\x0a"[..], b"\0\0\0\0\x02\x80\x80\x80\x80\x20"]);
+    for (id, of) in [(1, "int"), (2, "long")] {
+        let text = format!(r#"{{"type": "record", "name": "R{id}", "fields": [{{"name": "n", "type": "{of}"}}]}}"#);
+        bench.register_apart(id, Format::Avro, &text);
+    }
+
+    let rows = |select| lines(&bench.with_samples(1, select).unwrap()).join(", ");
+    assert_eq!(rows("SELECT * FROM t"), "5, 4294967296");
+    assert_eq!(rows("SELECT SUM(n) FROM t WINDOW TUMBLING (SIZE 1 DAY)"), "4294967301");
 }
 
 #[test]

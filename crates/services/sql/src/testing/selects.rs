@@ -12,6 +12,7 @@ use crate::syntax::tree::StatementTree;
 use crate::topology::Surroundings;
 use ottla_connector::Value;
 use ottla_streams::{RawRecord, Record};
+use std::cell::RefCell;
 use std::ops::ControlFlow;
 
 /// `NOW()` is 2026-12-23T12:00.
@@ -115,6 +116,7 @@ impl TestBench {
         let run =
             FiniteRun { records, surroundings, budget: budget.into(), skips: self.settings.is(&TOLERANCE, "all") };
         let mut out = CollectedRows::default();
-        run.select(&FinitePlanner::new(definer, NOW_MS), select, &mut out).map(|()| out)
+        let uses = RefCell::default();
+        run.select(&FinitePlanner::new(definer, NOW_MS).reporting(&uses), select, &mut out).map(|()| out)
     }
 }

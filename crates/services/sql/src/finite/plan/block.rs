@@ -5,9 +5,9 @@ use super::ordering::{ResultOrder, output_position};
 use super::planner::FinitePlanner;
 use crate::bare::ResultColumn;
 use crate::error::{Checked, Span, SqlError};
-use crate::expression::{Binder, ColumnScope, Expression, OUTER_COLUMNS, Operator};
+use crate::expression::{Binder, BindingRules, ColumnScope, Expression, OUTER_COLUMNS, Operator};
 use crate::finite::operators::{RowOperator, RowStep};
-use crate::plan::{Grouping, OutputColumn, Projector, Purpose, check_running, check_single_row, group_keys, plan};
+use crate::plan::{Grouping, OutputColumn, Projector, check_running, check_single_row, group_keys, plan_by};
 use crate::syntax::tree::{Identifier, Select, SelectItem, SourceRows, Term, TermForm};
 use std::ops::Range;
 
@@ -73,8 +73,8 @@ impl FinitePlanner<'_> {
             return Err(SqlError::needs_end(source.name.span, "a query of WITH", "group by DATE_BIN instead"));
         }
         let relations = inner.sources().map(|source| self.relation(&source.name)).collect::<Checked<Vec<_>>>()?;
-        let planned =
-            |inner: &Select| plan(inner, relations.clone(), &self.types, Purpose::Bare, self.definer.settings);
+        let rules = BindingRules { is_transient: true, uses: self.uses, ..BindingRules::default() };
+        let planned = |inner: &Select| plan_by(inner, relations.clone(), &self.types, rules, self.definer.settings);
         let columns = result_columns(&planned(&inner)?.outputs);
         let names: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
         let mut positions = Vec::new();

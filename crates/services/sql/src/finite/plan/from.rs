@@ -33,7 +33,7 @@ impl FinitePlanner<'_> {
             check_single_row(&on)?;
             let mut conditions = on.tests();
             for name in clause.using.iter().rev() {
-                conditions.push(merge_columns(name, clause.kind, &left, &mut scope)?);
+                conditions.push(self.merge_columns(name, clause.kind, &left, &mut scope)?);
             }
             let is_plain = clause.kind == JoinKind::Inner || clause.kind == JoinKind::Left && conditions.is_empty();
             if matches!(input, FromInput::Unnest(_)) && !is_plain {
@@ -109,6 +109,34 @@ impl FinitePlanner<'_> {
                 None => of_topic(self.relation(&source.name)?, source, scope)?,
             },
         }))
+    }
+
+    /// Lets a name of `USING` stand for the column of either side, and returns the condition that both are equal.
+    fn merge_columns(
+        &self,
+        name: &Identifier,
+        kind: JoinKind,
+        left: &ColumnScope,
+        scope: &mut ColumnScope,
+    ) -> Checked<Expression> {
+        let sides = [left.column(None, name)?.clone(), scope.column(Some(scope.sources.len() - 1), name)?.clone()];
+        let binder = Binder::new(left, &self.types, self.rules());
+        let [own, other] = sides.each_ref().map(|side| binder.used(side));
+        let misfit = || name.span.error(format!("{} cannot be joined with {}", own.of, other.of));
+        let common = own.of.common(&other.of).ok_or_else(misfit)?;
+        let [own, other] = [own, other].map(|side| side.cast_to(&common));
+        let value = match kind {
+            JoinKind::Inner | JoinKind::Left => own.clone(),
+            JoinKind::Right => other.clone(),
+            JoinKind::Outer => own.clone().or_else(other.clone()),
+        };
+        for (side, is_listed) in sides.into_iter().rev().zip([false, true]) {
+            scope.columns.retain(|column| column.source.is_some() || column.name != side.name);
+            scope.columns.insert(0, ScopeColumn { source: None, name: side.name, value: value.clone(), is_listed });
+        }
+        let operator = Operator::Comparison(Comparison::Equal);
+        let operands = [own, other].map(Expression::sortable).into();
+        Ok(Expression { operator, operands, of: SqlType::Boolean, span: name.span })
     }
 }
 
@@ -213,29 +241,4 @@ fn of_topic(relation: Relation, source: &SourceName, scope: &mut ColumnScope) ->
     let last_segment =
         Identifier { typed: relation.name.rsplit('.').next().unwrap_or_default().to_owned(), ..source.name.clone() };
     of_query(query, &SourceName { name: last_segment, ..source.clone() }, scope)
-}
-
-/// Lets a name of `USING` stand for the column of either side, and returns the condition that both are equal.
-fn merge_columns(
-    name: &Identifier,
-    kind: JoinKind,
-    left: &ColumnScope,
-    scope: &mut ColumnScope,
-) -> Checked<Expression> {
-    let sides = [left.column(None, name)?.clone(), scope.column(Some(scope.sources.len() - 1), name)?.clone()];
-    let [own, other] = sides.each_ref().map(|side| &side.value.of);
-    let common = own.common(other).ok_or_else(|| name.span.error(format!("{own} cannot be joined with {other}")))?;
-    let [own, other] = sides.each_ref().map(|side| side.value.clone().cast_to(&common));
-    let value = match kind {
-        JoinKind::Inner | JoinKind::Left => own.clone(),
-        JoinKind::Right => other.clone(),
-        JoinKind::Outer => own.clone().or_else(other.clone()),
-    };
-    for (side, is_listed) in sides.into_iter().rev().zip([false, true]) {
-        scope.columns.retain(|column| column.source.is_some() || column.name != side.name);
-        scope.columns.insert(0, ScopeColumn { source: None, name: side.name, value: value.clone(), is_listed });
-    }
-    let operator = Operator::Comparison(Comparison::Equal);
-    let operands = [own, other].map(Expression::sortable).into();
-    Ok(Expression { operator, operands, of: SqlType::Boolean, span: name.span })
 }

@@ -6,7 +6,7 @@ use crate::bare::ResultColumn;
 use crate::catalog::Relation;
 use crate::define::Definer;
 use crate::error::{Checked, SqlError};
-use crate::expression::{BindingRules, ColumnScope, Expression, Operator, SubqueryResult};
+use crate::expression::{BindingRules, ColumnScope, Expression, NameUses, Operator, SubqueryResult};
 use crate::finite::operators::{FiniteQuery, FiniteStatement, RowOperator};
 use crate::finite::rewrite::rewritten;
 use crate::plan::Purpose;
@@ -34,6 +34,7 @@ pub(crate) struct FinitePlanner<'a> {
     pub(super) subquery_count: Cell<usize>,
     copied_parts: Cell<usize>,
     rewrite: fn(RowOperator) -> RowOperator,
+    pub(in crate::finite) uses: Option<&'a RefCell<NameUses>>,
 }
 
 impl<'a> FinitePlanner<'a> {
@@ -50,7 +51,13 @@ impl<'a> FinitePlanner<'a> {
             subquery_count: Cell::default(),
             copied_parts: Cell::default(),
             rewrite: rewritten,
+            uses: None,
         }
+    }
+
+    /// Lets the binder report what the statement takes from its sources.
+    pub(crate) fn reporting(self, uses: &'a RefCell<NameUses>) -> FinitePlanner<'a> {
+        FinitePlanner { uses: Some(uses), ..self }
     }
 
     #[cfg(test)]
@@ -87,7 +94,7 @@ impl<'a> FinitePlanner<'a> {
         let mut relations = self.relations.borrow_mut();
         relations
             .values_mut()
-            .filter(|it| it.is_inferred() && it.topic == corrected.topic)
+            .filter(|it| it.is_undeclared() && it.topic == corrected.topic)
             .for_each(|it| it.clone_from(corrected));
     }
 
@@ -100,6 +107,7 @@ impl<'a> FinitePlanner<'a> {
             admits_mixed_json: false,
             now_ms: Some(self.now_ms),
             finite: Some(self),
+            uses: self.uses,
         }
     }
 

@@ -32,7 +32,7 @@ pub(crate) enum EarlyEnd {
     Cancelled,
     /// The row cannot be computed. The operator that has made it decides whether the query goes on.
     Row(BadRecord),
-    /// A record has shown that an inferred column needs a wider type.
+    /// A record has shown that a column of an undeclared topic needs a wider type.
     Widened(Box<Relation>),
     Failed(SqlError),
 }

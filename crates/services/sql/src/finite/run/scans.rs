@@ -2,11 +2,10 @@
 
 use super::executor::{EarlyEnd, Flow, ReadEvent, RowExecutor, RowTaker};
 use crate::bare::{BareQuery, CheckedSchemas, ColumnTimes, FetchedRecord, ResultColumn, ResultSink};
-use crate::catalog::Relation;
 use crate::error::SqlError;
 use crate::finite::operators::{RecordBounds, TopicScan};
-use crate::formats::{CodecError, widened_columns};
-use crate::plan::QueryPlan;
+use crate::formats::CodecError;
+use crate::plan::{PlannedSource, QueryPlan};
 use crate::syntax::tree::Select;
 use crate::topology::{SourceRow, SqlRow};
 use crate::types::{RowKey, bad, row_bytes};
@@ -70,12 +69,11 @@ impl RowExecutor<'_> {
             let FetchedRecord { topic, partition, offset, value, .. } = record;
             self.budget.admit(row_bytes_max(*value))?;
             let read = reader.read(record);
-            let mut left_out = self.left_out.borrow_mut();
-            left_out.doubts.check(&scan.source, record, &mut checked, &*self.surroundings.schemas)?;
-            if !reader.was_usual() && left_out.doubts.check_json(&scan.source, *value) {
-                widen(relation, *value)?;
+            if reader.was_usual() {
+                self.left_out.borrow_mut().doubts.check_key(&scan.source, record);
+            } else {
+                self.check(&scan.source, record, &mut checked)?;
             }
-            drop(left_out);
             let flow = match read {
                 Ok(row) => take(row),
                 Err(CodecError::Bad(why)) => Err(why.into()),
@@ -83,6 +81,12 @@ impl RowExecutor<'_> {
             };
             self.settle_of(flow, || format!("the record at offset {offset} of {topic}-{partition}"))
         })
+    }
+
+    /// Ends the run if a record needs wider columns.
+    fn check(&self, source: &PlannedSource, record: FetchedRecord<'_>, checked: &mut CheckedSchemas) -> Flow {
+        let wider = self.left_out.borrow_mut().doubts.check(source, record, checked, &*self.surroundings.schemas)?;
+        wider.map_or(Ok(()), |wider| Err(EarlyEnd::Widened(wider.into())))
     }
 
     fn read(
@@ -111,32 +115,22 @@ impl RowExecutor<'_> {
         let mut flow = Ok(());
         for sources in plan.reading_order() {
             let topics: Vec<&str> = sources.iter().map(|source| source.relation.topic.as_str()).collect();
+            let mut checked = Vec::from_iter(sources.iter().map(|_| CheckedSchemas::default()));
             flow = flow.and_then(|()| {
                 self.read(&topics, &RecordBounds::default(), query.times.clone().as_deref(), &mut |record| {
-                    if let Err(error) = query.process(record, &mut results) {
-                        let mut own = sources.iter().filter(|source| source.relation.topic == record.topic);
-                        own.try_for_each(|source| widen(&source.relation, *record.value))?;
-                        return Err(error.into());
-                    }
+                    let mut own = sources.iter().zip(&mut checked).filter(|(it, _)| it.relation.topic == record.topic);
+                    own.try_for_each(|(source, checked)| self.check(source, record, checked))?;
+                    _ = query.process(record, &mut results)?;
                     std::mem::replace(&mut results.flow, Ok(()))
                 })
             });
         }
         let flow = flow.and_then(|()| Ok(query.finish(&mut results)?));
-        if !matches!(flow, Err(EarlyEnd::Failed(_))) {
+        if !matches!(flow, Err(EarlyEnd::Failed(_) | EarlyEnd::Widened(_))) {
             query.report_losses(&mut results);
         }
         flow.and(results.flow)
     }
-}
-
-/// Ends the run if a record of plain JSON has a number that its column cannot hold.
-fn widen(relation: &Relation, value: Option<&[u8]>) -> Flow {
-    let value = value.filter(|_| relation.is_inferred());
-    let Some(columns) = value.and_then(|json| widened_columns(&relation.value.columns, json)) else { return Ok(()) };
-    let mut wider = relation.clone();
-    wider.value.columns = columns;
-    Err(EarlyEnd::Widened(wider.into()))
 }
 
 impl ResultSink for TopologyResults<'_, '_> {

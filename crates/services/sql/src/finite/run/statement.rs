@@ -1,7 +1,7 @@
 //! Runs a whole statement: its subqueries, its query, and the warnings about what the result lacks.
 
 use super::executor::{EarlyEnd, Flow, HeldMemory, LeftOut, RowExecutor, TopicRecords};
-use crate::bare::{ResultSink, ResumedResult};
+use crate::bare::{RecordDoubts, ResultSink, ResumedResult};
 use crate::budget::QueryBudget;
 use crate::error::Checked;
 use crate::expression::{SubqueryResult, SubqueryRows, SubqueryUse};
@@ -23,11 +23,12 @@ pub(crate) struct FiniteRun<'a> {
 }
 
 impl FiniteRun<'_> {
-    /// Begins anew if a record widens an inferred column. No column is widened more than twice.
+    /// Begins anew if a record widens a column of an undeclared topic.
     pub(crate) fn select(&self, planner: &FinitePlanner<'_>, select: &Select, out: &mut dyn ResultSink) -> Checked<()> {
         let mut out = ResumedResult::new(out);
         loop {
             let statement = planner.statement(select)?;
+            let doubts = RecordDoubts::of(planner.uses.map(RefCell::take).unwrap_or_default());
             let executor = RowExecutor {
                 records: self.records,
                 surroundings: &self.surroundings,
@@ -35,12 +36,18 @@ impl FiniteRun<'_> {
                 skips: self.skips,
                 out: RefCell::new(&mut out),
                 has_begun: Cell::new(false),
-                left_out: RefCell::default(),
+                left_out: RefCell::new(LeftOut { doubts, ..LeftOut::default() }),
                 rows: Cell::new(0),
             };
             match executor.statement(&statement) {
                 Err(EarlyEnd::Widened(relation)) => planner.correct(&relation),
-                Err(EarlyEnd::Failed(error)) => return Err(error),
+                Err(EarlyEnd::Failed(error)) => {
+                    // The statement may run again for an unknown name. Any other error may have its cause in a warning.
+                    if !error.is_unknown_name() {
+                        executor.left_out.take().doubts.report(&mut **executor.out.borrow_mut());
+                    }
+                    return Err(error);
+                }
                 Err(EarlyEnd::Row(why)) => unreachable!("each operator settles the rows that it makes: {why}"),
                 Ok(()) | Err(EarlyEnd::Enough | EarlyEnd::Cancelled) => {
                     executor.begin(&statement.query);
@@ -60,6 +67,7 @@ impl RowExecutor<'_> {
             let rows = self.subquery(query, result, &mut held)?;
             result.rows.get_or_init(|| rows);
         }
+        self.left_out.borrow_mut().doubts.uses.outer.clear();
         self.run(&statement.query.rows, &mut |row| {
             self.budget.admit(0)?;
             self.begin(&statement.query);

@@ -1,0 +1,106 @@
+//! Queries over a topic that has more records than samples.
+
+use ottla_client::{Client, NewRecord, Topic};
+use ottla_net::http::{Method, StatusCode};
+use ottla_sql::{ConnectApi, ResultColumn, ResultSink, SqlEndpoints, SqlSession, Value, parse};
+use ottla_testing::Broker;
+use std::ops::ControlFlow;
+
+const RECORDS: usize = 3000;
+/// The position of a record that is no sample.
+const MIDDLE: usize = 1500;
+
+struct NoWorkers;
+
+impl ConnectApi for NoWorkers {
+    fn send(
+        &self,
+        _: Method,
+        _: &str,
+        _: Option<&serde_json::Value>,
+    ) -> Result<(StatusCode, serde_json::Value), String> {
+        Err("there are no workers".to_owned())
+    }
+}
+
+/// Ends a query when it waits for new records.
+#[derive(Default)]
+struct ShownRows {
+    columns: Vec<ResultColumn>,
+    rows: Vec<String>,
+}
+
+impl ResultSink for ShownRows {
+    fn columns(&mut self, columns: Vec<ResultColumn>, _: bool) {
+        self.columns = columns;
+    }
+
+    fn row(&mut self, row: &[Value]) -> ControlFlow<()> {
+        self.rows.push(Vec::from_iter(self.columns.iter().zip(row).map(|(it, value)| it.of.text(value))).join("|"));
+        ControlFlow::Continue(())
+    }
+
+    fn deletion(&mut self, _: &[Value]) -> ControlFlow<()> {
+        ControlFlow::Continue(())
+    }
+
+    fn pause(&mut self, is_waiting: bool) -> ControlFlow<()> {
+        if is_waiting { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    }
+
+    fn done(&mut self, _: &str) {}
+
+    fn warn(&mut self, _: &str) {}
+}
+
+/// Returns a broker whose topic `t` has the price 11 in each record, except for one with these members.
+async fn with_unusual(members: &str) -> (Broker, Client) {
+    let broker = Broker::start().await;
+    let client = Client::connect(broker.address()).await.unwrap();
+    client.admin().create(Topic::named("t")).await.unwrap();
+    let producer = client.producer().start().await.unwrap();
+    for id in 0..RECORDS {
+        let value = format!(r#"{{"id":{id},{}}}"#, if id == MIDDLE { members } else { r#""price":11,"note":null"# });
+        drop(producer.enqueue(NewRecord::to("t").value(&value)).await.unwrap());
+    }
+    producer.flush().await.unwrap();
+    (broker, client)
+}
+
+async fn rows(client: &Client, select: &'static str) -> Result<Vec<String>, String> {
+    let (client, connect) = (client.clone(), Box::new(NoWorkers));
+    let run = move || {
+        let endpoints =
+            SqlEndpoints { client, registry: None, registry_url: None, connect, masks: None, protection: None };
+        let mut shown = ShownRows::default();
+        let outcome = SqlSession::new(endpoints).execute(&parse(select).unwrap()[0], &mut shown);
+        outcome.map(|()| shown.rows).map_err(|error| error.to_string())
+    };
+    tokio::task::spawn_blocking(run).await.unwrap()
+}
+
+#[tokio::test]
+async fn statement_finds_the_fields_that_no_sample_shows() {
+    let (_broker, client) = with_unusual(r#""price":10.5,"note":{"n":4},"prize":7"#).await;
+
+    for (select, expected) in [
+        ("SELECT id FROM t WHERE prize = 7", "1500"),
+        ("SELECT SUM(note->n) FROM t", "4"),
+        ("SELECT p / 2 FROM (SELECT price AS p FROM t) LIMIT 1", "5.5"),
+        ("SELECT price, ROWOFFSET / 2 FROM t LIMIT 1", "11|0"),
+        ("SELECT (SELECT COUNT(*) FROM t WHERE prize = 7) FROM (SELECT 7 AS prize)", "1"),
+    ] {
+        assert_eq!(rows(&client, select).await, Ok(vec![expected.to_owned()]), "{select}");
+    }
+}
+
+#[tokio::test]
+async fn following_query_goes_on_behind_a_fraction() {
+    let (_broker, client) = with_unusual(r#""price":10.5"#).await;
+
+    let prices = rows(&client, "SELECT id, price FROM t EMIT CHANGES LIMIT 1502").await.unwrap();
+    assert_eq!(prices[MIDDLE - 1..], ["1499|11", "1500|10.5", "1501|11.0"]);
+    let totals = rows(&client, "SELECT COUNT(*), SUM(price) FROM t EMIT CHANGES").await.unwrap();
+    assert!(totals.contains(&"1500|16500".to_owned()), "{totals:?}");
+    assert_eq!(totals.last().unwrap(), "3000|32999.5");
+}
