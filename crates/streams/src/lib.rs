@@ -34,6 +34,7 @@ pub use serve::Refusal;
 pub use stores::StateError;
 #[doc(hidden)]
 pub use {
+    chain::is_table_change,
     driver::InProcess,
     dsl::Opened,
     operators::{Finder, Finding, RawSink, Use},

@@ -89,6 +89,16 @@ class ErrorStory:
         alice.sql(*login, "DROP STREAM allowed DELETE TOPIC")
         self._until_left(before)
 
+    def hidden_catalog(self) -> None:
+        site = self.site
+        site.tool("acls", "--add", "--deny-principal", "User:alice", "--operation", "DescribeConfigs", "--topic", "SALES")
+        site.tool("acls", "--add", "--deny-principal", "User:alice", "--operation", "Read", "--topic", "__ottla_sql")
+        until("the broker has the last ACL", lambda: "__ottla_sql" in site.tool("acls", "--list"))
+        alice = SqlSite(self.users, site.workers, site.registry_port)
+        login = ("--command-config", str(self.login))
+        equal(alice.sql(*login, "SELECT SUM(total) AS total FROM SALES"), [{"total": 15}])
+        contains(alice.refused(*login, "SELECT SUM(total) FROM SALES EMIT CHANGES LIMIT 1"), "the changes of a stored table")
+
     def bad_record(self) -> None:
         site = self.site
         contains(site.tool("health"), "Nothing needs you")
@@ -179,6 +189,7 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
     return {"the second run of a file changes nothing": story.file_twice,
             "a wrong statement and a missing topic are named, and leave nothing": story.wrong_statements,
             "a missing right to read or to write is named, and leaves nothing": story.missing_rights,
+            "a login that may only read the topic of a table gets its present rows": story.hidden_catalog,
             "a bad record stops a query, health reports it, and a topic for dead letters lets it go on": story.bad_record,
             "DROP removes the connector, the group, the topics and the subject": story.drop,
             "a worker that is down is named, and nothing is left": story.worker_down,

@@ -26,6 +26,7 @@ pub(crate) use punctuator::{Punctuator, Rhythm};
 pub(crate) use record::At;
 pub use record::{Header, Headers, RawRecord, Record};
 pub(crate) use silence::{END_OF_INPUT, IdleClose, Silence};
+pub use stamp::is_table_change;
 pub(crate) use stamp::{
     ChangeStamp, RowOrder, STAMP_HEADER, STREAM_RANK, StampHeader, TABLE_RANK, TaskStamps, name_hash, plausible,
     read_numbers, write_numbers,

@@ -14,7 +14,9 @@ use std::ops::Range;
 /// The header of a stamped record.
 pub(crate) const STAMP_HEADER: &str = "__ottla.time";
 const VERSION: i64 = 1;
-/// The ten numbers of a header take at most so many bytes in Base64.
+/// Follows the ten numbers in the header of a change of a table.
+const TABLE_MARK: i64 = 1;
+/// The numbers of a header take at most so many bytes in Base64.
 const HEADER_BYTES_MAX: usize = 136;
 
 /// How far a row can raise a stamp beyond its record's timestamp, and beyond the clock.
@@ -82,6 +84,8 @@ pub(crate) struct TaskStamps {
     /// Whether a cache hands a change on with the order of its row. With several stores, a later change of a key could then
     /// stand before an earlier one.
     pub(crate) keeps_cached_order: Cell<bool>,
+    /// Whether each result replaces the earlier ones with its key.
+    pub(crate) writes_table: Cell<bool>,
     encoder: RefCell<Encoder>,
 }
 
@@ -94,6 +98,12 @@ pub(crate) fn plausible(time: i64, timestamp: i64, wall_clock: i64) -> i64 {
 /// Returns FNV-1a of a name. The number is stored.
 pub(crate) fn name_hash(name: &str) -> u32 {
     name.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
+}
+
+/// Returns whether the header `__ottla.time` of a record says that it replaces the earlier records with its key.
+pub fn is_table_change(header: &[u8], topic: &str, timestamp: i64) -> bool {
+    StampHeader::with_mark(header)
+        .is_some_and(|(own, mark)| mark == Some(TABLE_MARK) && own.is_for(name_hash(topic), timestamp))
 }
 
 fn check_of(topic_hash: u32, timestamp: i64) -> u16 {
@@ -148,13 +158,18 @@ impl StampHeader {
     /// Returns None for a damaged header and for another version. Earlier builds wrote the numbers without Base64, which has no
     /// letter for their first byte.
     pub(crate) fn read(bytes: &[u8]) -> Option<StampHeader> {
+        StampHeader::with_mark(bytes).map(|(header, _)| header)
+    }
+
+    fn with_mark(bytes: &[u8]) -> Option<(StampHeader, Option<i64>)> {
         let mut decoded = [0; HEADER_BYTES_MAX];
         let length = STANDARD_NO_PAD.decode_slice(bytes, &mut decoded);
         let mut cursor = Cursor::new(length.map_or(bytes, |length| &decoded[..length]));
         let [VERSION, check, writer, lead] = read_numbers(&mut cursor)? else { return None };
         let order = RowOrder::read(&mut cursor).filter(|order| order.stamp >= 0)?;
         let watermark = order.stamp.checked_sub(lead)?;
-        Some(StampHeader { check: check.try_into().ok()?, writer: writer.try_into().ok()?, watermark, order })
+        let header = StampHeader { check: check.try_into().ok()?, writer: writer.try_into().ok()?, watermark, order };
+        Some((header, cursor.varlong().ok()))
     }
 
     /// Returns a header of this build in the form that earlier builds read.
@@ -180,6 +195,7 @@ impl TaskStamps {
             sequence: Cell::new(-1),
             history: RefCell::default(),
             keeps_cached_order: Cell::new(false),
+            writes_table: Cell::new(false),
             encoder: RefCell::new(Encoder::new()),
         }
     }
@@ -256,6 +272,7 @@ impl TaskStamps {
         out.clear();
         write_numbers(&[VERSION, check.into(), self.writer.into(), lead], &mut out);
         order.write(&mut out);
+        write_numbers(self.writes_table.get().then_some(TABLE_MARK).as_slice(), &mut out);
         // Some frameworks decode every header as text, and drop a record if that fails.
         let mut text = [0; HEADER_BYTES_MAX];
         let length = STANDARD_NO_PAD.encode_slice(out.bytes(), &mut text).expect("a number has at most ten bytes");
@@ -265,7 +282,7 @@ impl TaskStamps {
 
 #[cfg(test)]
 mod tests {
-    use super::{Engine, RowOrder, STANDARD_NO_PAD, StampHeader, TaskStamps, name_hash, plausible};
+    use super::{Engine, RowOrder, STANDARD_NO_PAD, StampHeader, TaskStamps, is_table_change, name_hash, plausible};
 
     #[test]
     fn header_has_a_fixed_format_and_fits_only_its_topic_and_time() {
@@ -284,6 +301,19 @@ mod tests {
         let fits = |topic, time| header.is_for(name_hash(topic), time);
         assert_eq!([fits("orders", 950), fits("orders", 951), fits("copy", 950)], [true, false, false]);
         assert!((0..bytes.len()).all(|length| StampHeader::read(&bytes[..length]).is_none()));
+    }
+
+    #[test]
+    fn change_of_a_table_has_a_mark_behind_the_same_numbers() {
+        let header = |writes_table| {
+            let stamps = TaskStamps::new(9, false);
+            stamps.writes_table.set(writes_table);
+            stamps.with_header(("totals", 950), Some(950), <[u8]>::to_vec)
+        };
+
+        assert_eq!(StampHeader::read(&header(true)).unwrap(), StampHeader::read(&header(false)).unwrap());
+        let cases = [(true, "totals"), (true, "copy"), (false, "totals")];
+        assert_eq!(cases.map(|(mark, topic)| is_table_change(&header(mark), topic, 950)), [true, false, false]);
     }
 
     #[test]

@@ -60,6 +60,13 @@ pub(crate) fn raw_sink<K: 'static, V: 'static>(
 }
 
 impl RawSink<'_> {
+    /// Lets the stamps of the task's further results say that each replaces the earlier ones with its key.
+    pub fn mark_as_table(&self) {
+        if let Some(stamps) = &self.cx.stamps {
+            stamps.writes_table.set(true);
+        }
+    }
+
     /// Sends a result. `spread_by` is the start of the key that chooses the partition. A refusal fails the record at hand.
     pub fn send(
         &mut self,

@@ -10,12 +10,15 @@ use crate::syntax::tree::RelationKind;
 use ottla_client::admin::Configs;
 use ottla_client::{NewRecord, Wait};
 use ottla_search::Cursor;
+use ottla_streams::is_table_change;
 use ottla_wire::ErrorCode;
 use std::ops::ControlFlow;
 
 const REPLICAS: usize = 3;
 /// Each record that a stored query writes has this header.
 const RESULT_HEADER: &[u8] = b"__ottla.time";
+/// So many last offsets of each partition are searched for that header.
+const NEWEST_OFFSETS: i64 = 100;
 
 /// The catalog as of an offset.
 #[derive(Default)]
@@ -38,31 +41,26 @@ impl ClusterTopics {
         Ok(snapshot)
     }
 
-    /// Refuses to read the history of a stored table for its rows. Without the catalog, a compacted topic that a query writes shows
-    /// such a table. A login that may not see the topic's settings has only the warning about the catalog.
-    pub(super) fn refuse_hidden_table(&self, topic: &str) -> Checked<()> {
-        if !self.is_catalog_hidden.get() {
-            return Ok(());
+    /// Returns whether a topic has the changes of a stored table, as far as that shows without the catalog. Their stamps say so.
+    /// For those of an earlier version, the topic must be compacted, which only a login that may see its settings can know.
+    pub(super) fn has_table_changes(&self, topic: &str, Cursor(all): &Cursor) -> Checked<bool> {
+        let newest = all.iter().map(|(partition, it)| (*partition, it.start.max(it.end - NEWEST_OFFSETS)..it.end));
+        let mut is_result = false;
+        let mut is_marked = false;
+        self.scan(topic, &Cursor(newest.collect()), &mut |record| {
+            let stamp = record.headers.iter().find(|header| header.key == RESULT_HEADER).and_then(|it| it.value);
+            is_result |= stamp.is_some();
+            is_marked = stamp.is_some_and(|stamp| is_table_change(stamp, topic, record.timestamp));
+            if is_marked || !is_result { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })?;
+        if is_marked || !is_result {
+            return Ok(is_marked);
         }
         let settings = match self.client.admin().describe(Configs::topic(topic)).wait() {
-            Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => return Ok(()),
+            Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => return Ok(false),
             settings => settings?,
         };
-        let is_compacted =
-            settings.iter().any(|it| it.name == "cleanup.policy" && it.value.iter().any(|it| it.contains("compact")));
-        let mut is_table = false;
-        if is_compacted {
-            self.scan(topic, &self.offsets(&self.existing(topic)?)?.wanted, &mut |first| {
-                is_table = first.headers.iter().any(|header| header.key == RESULT_HEADER);
-                ControlFlow::Break(())
-            })?;
-        }
-        if is_table {
-            return Err(SqlError::new(format!(
-                "the topic {topic} has the changes of a stored table; for its rows, write AS OF NOW behind its name, or get the right Read on {CATALOG_TOPIC}"
-            )));
-        }
-        Ok(())
+        Ok(settings.iter().any(|it| it.name == "cleanup.policy" && it.value.iter().any(|it| it.contains("compact"))))
     }
 
     /// Writes or deletes an entry. If another session has changed that entry since the snapshot, its change wins: it is written

@@ -48,6 +48,7 @@ struct SampledTopic {
     offsets: Cursor,
     /// The survey has the samples, and so many first bytes of the topic. With `usize::MAX`, it has all records.
     searched_bytes: usize,
+    is_hidden_table: bool,
 }
 
 fn add(survey: &mut TopicSurvey, record: &Record<'_>, allowed: Widening) -> bool {
@@ -118,7 +119,7 @@ impl ClusterTopics {
     fn search_topic(
         &self,
         name: &str,
-        SampledTopic { survey, offsets, searched_bytes }: &mut SampledTopic,
+        SampledTopic { survey, offsets, searched_bytes, .. }: &mut SampledTopic,
         bytes_min: usize,
         lacks: &dyn Fn(&TopicSurvey) -> bool,
     ) -> Checked<()> {
@@ -160,7 +161,9 @@ impl ClusterTopics {
                 ControlFlow::Continue(())
             })?;
         }
-        Ok(SampledTopic { survey, offsets: Cursor(all), searched_bytes: if is_complete { usize::MAX } else { 0 } })
+        let offsets = Cursor(all);
+        let is_hidden_table = self.is_catalog_hidden.get() && self.has_table_changes(&topic.name, &offsets)?;
+        Ok(SampledTopic { survey, offsets, searched_bytes: if is_complete { usize::MAX } else { 0 }, is_hidden_table })
     }
 
     /// Returns the names of the fields that the schema or the samples of a topic's values have.
@@ -188,6 +191,10 @@ impl TopicCatalog for ClusterTopics {
     fn gapped_histories(&self, topic: &str, chains: &QueryChains<'_>) -> TableHistories {
         let origins = chains.origins(topic.to_owned(), &self.schemas);
         origins.map_or_else(|_| unknown_gaps(&self.client), |origins| origins.present_gaps(&self.client).wait())
+    }
+
+    fn is_hidden_table(&self, topic: &str) -> bool {
+        self.samples.borrow().topics.get(topic).is_some_and(|it| it.is_hidden_table)
     }
 
     fn undeclared(&self, name: &Identifier, purpose: Purpose) -> Checked<Option<Relation>> {

@@ -1,13 +1,14 @@
 //! A bare `SELECT`. It reads its topics without a group, and runs its operators in this thread.
 
+use super::catalog_topic::CATALOG_TOPIC;
 use super::dispatch::SqlSession;
 use super::records::ClusterRecords;
 use crate::bare::{ResultSink, list, text};
-use crate::define::Definer;
-use crate::error::Checked;
+use crate::define::{Definer, TopicCatalog};
+use crate::error::{Checked, SqlError};
 use crate::expression::NameUses;
 use crate::finite::{FinitePlanner, FiniteRun, SelectedKey};
-use crate::plan::{Purpose, QueryPlan};
+use crate::plan::{Grouping, Purpose, QueryPlan};
 use crate::settings::{ERRORS_AS_NULL, TOLERANCE};
 use crate::syntax::tree::Select;
 use crate::topology::{Execution, Surroundings, bare_topology};
@@ -30,7 +31,7 @@ impl SqlSession {
         let planned = |definer| {
             let planner = FinitePlanner::new(definer, self.topics.client.host().clock.wall().0).reporting(uses);
             let statement = planner.statement(select)?;
-            statement.histories().into_iter().try_for_each(|topic| self.topics.refuse_hidden_table(topic))?;
+            statement.histories().into_iter().try_for_each(|topic| self.refuse_hidden_table(topic))?;
             Ok(planner)
         };
         self.topics.with_searches(uses, || definer.or_narrow(planned))
@@ -44,7 +45,21 @@ impl SqlSession {
     ) -> Checked<QueryPlan> {
         let types = definer.catalog.types();
         let planned = |it: Definer<'_>| self.following_plan(select, it.sources(select, Purpose::Bare)?, &types, uses);
-        self.topics.with_searches(uses, || definer.or_narrow(planned))
+        let plan = self.topics.with_searches(uses, || definer.or_narrow(planned))?;
+        if plan.grouping.iter().flat_map(Grouping::aggregators).any(|(site, _)| !site.keeps_positions()) {
+            plan.sources.iter().try_for_each(|source| self.refuse_hidden_table(&source.relation.topic))?;
+        }
+        Ok(plan)
+    }
+
+    /// The operators of a stream would count each replaced row of such a table.
+    fn refuse_hidden_table(&self, topic: &str) -> Checked<()> {
+        if self.topics.is_hidden_table(topic) {
+            return Err(SqlError::new(format!(
+                "the topic {topic} has the changes of a stored table; leave EMIT, WINDOW and WITHIN out, or get the right Read on {CATALOG_TOPIC}"
+            )));
+        }
+        Ok(())
     }
 
     pub(super) fn explain_select(

@@ -5,6 +5,7 @@ use super::row::SqlRow;
 use super::sink::{RecordWriter, WrittenRecord};
 use crate::catalog::Relation;
 use crate::formats::{CodecError, SchemaStore, id_header};
+use crate::syntax::tree::RelationKind;
 use ottla_client::data::Part;
 use ottla_search::export::OwnedHeader;
 use ottla_search::writing::TopicStyle;
@@ -38,6 +39,9 @@ impl ResultEncoder {
         let WrittenRecord { key, value, timestamp } = &*spare;
         let timestamp = timestamp.unwrap_or(result.timestamp);
         let spread_by = key.bytes.as_deref().map(|bytes| key.partitioned_by(bytes));
+        if target.kind == RelationKind::Table {
+            out.mark_as_table();
+        }
         out.send([key.bytes.as_deref(), value.as_deref()], spread_by, timestamp, &headers);
         Ok(())
     }

@@ -106,7 +106,11 @@ impl FinitePlanner<'_> {
                     let (columns, plain_names) = (query.columns.clone(), query.plain_names.clone());
                     of_query(FiniteQuery { columns, plain_names, rows: self.copy(&query.rows)? }, source, scope)?
                 }
-                None => of_topic(self.relation(&source.name)?, source, scope)?,
+                None => {
+                    let relation = self.relation(&source.name)?;
+                    let is_present = source.is_present || self.definer.topics.is_hidden_table(&relation.topic);
+                    of_topic(relation, &SourceName { is_present, ..source.clone() }, scope)?
+                }
             },
         }))
     }
