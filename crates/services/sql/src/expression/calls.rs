@@ -5,8 +5,8 @@ use super::coercions::{as_timestamp, text_literal, type_literals};
 use super::spellings::interval;
 use super::{Expression, Operator};
 use crate::error::{Checked, Span, SqlError};
-use crate::functions::{CallSite, FunctionBody, LambdaUse, Parameter, Resolution, SqlFunction, is_whole_field};
-use crate::syntax::tree::{Identifier, Term, TermForm};
+use crate::functions::{CallSite, FunctionBody, LambdaUse, Parameter, Resolution, SqlFunction, field_places};
+use crate::syntax::tree::{Comparison, Identifier, Term, TermForm};
 use crate::syntax::{read_interval, unit_ms};
 use crate::types::{SqlType, as_double};
 use ottla_connector::Value;
@@ -37,13 +37,27 @@ impl Binder<'_> {
                         let today = Identifier { typed: "CURRENT_DATE".to_owned(), ..name.clone() };
                         arguments.splice(..0, self.present_time(&today).transpose()?);
                     }
-                    let is_whole = function.name == "DATE_PART"
-                        && arguments.first().and_then(text_literal).is_some_and(is_whole_field);
                     let call = self.applied(function, arguments, span)?;
-                    Ok(if is_whole { call.cast_to(&SqlType::decimal(19, 0)) } else { call })
+                    Ok(if function.name == "DATE_PART" { self.exact_part(call) } else { call })
                 }
             },
         }
+    }
+
+    /// Makes a part of a time a decimal if its unit allows that. Milliseconds have places only where they have a fraction.
+    fn exact_part(&self, call: Expression) -> Expression {
+        let places = text_literal(&call.operands[0]).and_then(field_places);
+        let Some(places) = places else { return call };
+        let of = &call.operands[1].of;
+        let whole = call.clone().cast_to(&SqlType::decimal(19, 0));
+        if places == 0 || !self.rules.is_transient || !of.has_micros() && of.is_temporal() {
+            return whole;
+        }
+        let exact = call.cast_to(&SqlType::decimal(19, places));
+        let (operator, span) = (Operator::Comparison(Comparison::Equal), exact.span);
+        let is_whole =
+            Expression { operator, operands: vec![whole.clone(), exact.clone()], of: SqlType::Boolean, span };
+        Expression { operator: Operator::Case, of: exact.of.clone(), operands: vec![is_whole, whole, exact], span }
     }
 
     /// The type of the time decides the direction, and the result has the other type.

@@ -25,6 +25,18 @@ fn calculated(operator: Arithmetic, operands: Vec<Expression>, span: Span) -> Ch
     })
 }
 
+/// Returns an interval with months. It is null if its months are.
+fn of_parts(months: Expression, rest: Expression) -> Expression {
+    let is_present = months.clone().within(Operator::IsNull, SqlType::Boolean).within(Operator::Not, SqlType::Boolean);
+    Expression {
+        operator: Operator::Struct,
+        of: SqlType::CalendarInterval,
+        span: months.span,
+        operands: vec![months, rest],
+    }
+    .only_if(is_present)
+}
+
 impl Binder<'_> {
     /// Binds `CURRENT_TIMESTAMP` and the like. Returns None for any other name.
     pub(super) fn present_time(&mut self, name: &Identifier) -> Option<Checked<Expression>> {
@@ -79,7 +91,7 @@ impl Binder<'_> {
         Ok(result)
     }
 
-    /// Adds an interval with months to a time, subtracts it from one, or multiplies it. `at` is its position among the operands.
+    /// Adds an interval with months to a time or an interval, subtracts it, or multiplies it. `at` is its position among the operands.
     fn with_months(
         &self,
         operator: Arithmetic,
@@ -87,15 +99,20 @@ impl Binder<'_> {
         (at, interval): (usize, Expression),
     ) -> Checked<Expression> {
         let span = interval.span;
+        if other.of.declarable() == SqlType::Interval && matches!(operator, Arithmetic::Add | Arithmetic::Subtract) {
+            let mut both = vec![other.cast_to(&SqlType::CalendarInterval)];
+            both.insert(at, interval);
+            let parts = |field, of: SqlType| {
+                both.iter().map(|it| it.clone().within(Operator::Field(field), of.clone())).collect()
+            };
+            let months = calculated(operator, parts(0, SqlType::Integer), span)?;
+            return Ok(of_parts(months, calculated(operator, parts(1, SqlType::Interval), span)?));
+        }
         let months = interval.clone().within(Operator::Field(0), SqlType::Integer);
         let rest = interval.within(Operator::Field(1), SqlType::Interval);
         if operator == Arithmetic::Multiply && matches!(other.of, SqlType::Integer | SqlType::BigInt) {
-            let is_present =
-                other.clone().within(Operator::IsNull, SqlType::Boolean).within(Operator::Not, SqlType::Boolean);
             let months = calculated(operator, vec![months, other.clone()], span)?.cast_to(&SqlType::Integer);
-            let operands = vec![months, calculated(operator, vec![rest, other], span)?];
-            return Ok(Expression { operator: Operator::Struct, operands, of: SqlType::CalendarInterval, span }
-                .only_if(is_present));
+            return Ok(of_parts(months, calculated(operator, vec![rest, other], span)?));
         }
         as_timestamp(term, &mut other)?;
         let months = match (operator, at) {
@@ -103,9 +120,11 @@ impl Binder<'_> {
             (Arithmetic::Subtract, 1) if other.of.is_timestamp() || other.of == SqlType::Null => {
                 months.within(Operator::Negate, SqlType::Integer)
             }
-            _ => return Err(span.error(
-                "months have no fixed length, so they can only be multiplied, added to a time or subtracted from it",
-            )),
+            _ => {
+                return Err(
+                    span.error("months have no fixed length, so they can only be multiplied, added or subtracted")
+                );
+            }
         };
         calculated(operator, vec![self.built_in("ADD_MONTHS", vec![other, months], span)?, rest], span)
     }

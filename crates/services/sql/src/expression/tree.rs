@@ -85,6 +85,7 @@ impl Expression {
     /// Returns the expression whose values have the order and the equality of this one, whatever its type is.
     pub(crate) fn sortable(self) -> Expression {
         match &self.operator {
+            _ if self.of == SqlType::CalendarInterval => self.cast_to(&SqlType::Interval),
             _ if !self.of.has_times() => self,
             Operator::Constant(value) => {
                 let key = value.as_str().and_then(time::sortable_time).map_or_else(|| value.clone(), Value::String);
@@ -98,9 +99,12 @@ impl Expression {
     pub(super) fn cut_to_ms(&mut self) {
         self.operands.iter_mut().for_each(Expression::cut_to_ms);
         match (&mut self.operator, &mut self.operands[..]) {
-            _ if !matches!(self.of, SqlType::Instant | SqlType::LocalTimestamp) => {}
-            (Operator::Constant(value), _) => *value = time::whole_ms(value).map_or(Value::Null, Value::Timestamp),
-            (Operator::Cast, [text]) if text.of.is_text() => *text = text.clone().cast_to(&SqlType::Timestamp),
+            _ if !self.of.has_micros() => {}
+            (Operator::Constant(value), _) => {
+                *value =
+                    time::micros(value).and_then(|it| time::of_micros(it, &self.of.declarable())).unwrap_or_default();
+            }
+            (Operator::Cast, [text]) if text.of.is_text() => *text = text.clone().cast_to(&self.of.declarable()),
             _ => {}
         }
     }
@@ -141,8 +145,8 @@ impl Expression {
     }
 
     pub(crate) fn cast_to(self, of: &SqlType) -> Expression {
-        let keeps_values = self.of.is_text() && of.is_text()
-            || self.of.is_timestamp() && of.is_timestamp() && *of != SqlType::Timestamp;
+        let keeps_values =
+            self.of.is_text() && of.is_text() || of.has_micros() && self.of.declarable() == of.declarable();
         if self.of == *of || keeps_values && matches!(self.operator, Operator::Column(_) | Operator::Constant(_)) {
             return Expression { of: of.clone(), ..self };
         }

@@ -19,8 +19,8 @@ const NAMED_TIMES: [(&str, SqlType, i64); 9] = [
     ("io.debezium.time.NanoTimestamp", SqlType::LocalTimestamp, 1_000_000),
     ("io.debezium.time.Date", SqlType::Date, 1),
     ("io.debezium.time.Time", SqlType::Time, 1),
-    ("io.debezium.time.MicroTime", SqlType::Time, 1000),
-    ("io.debezium.time.NanoTime", SqlType::Time, 1_000_000),
+    ("io.debezium.time.MicroTime", SqlType::MicroTime, 1000),
+    ("io.debezium.time.NanoTime", SqlType::MicroTime, 1_000_000),
 ];
 
 fn named_time(schema: &Schema) -> Option<(SqlType, i64)> {
@@ -31,8 +31,8 @@ fn named_time(schema: &Schema) -> Option<(SqlType, i64)> {
 /// Returns a time that is counted in parts of a ms, with as many of those parts as its type keeps.
 pub(super) fn in_ms(number: i64, per_ms: i64, to: &SqlType) -> Computed<Value> {
     let micros = || (i128::from(number) * time::MICROS_PER_MS).div_euclid(per_ms.into());
-    let value =
-        if to.is_timestamp() { time::of_micros(micros(), to) } else { of_integer(number.div_euclid(per_ms), to) };
+    let whole = of_integer(number.div_euclid(per_ms), to);
+    let value = whole.and_then(|whole| if to.has_micros() { time::of_micros(micros(), to) } else { Some(whole) });
     value.ok_or_else(|| bad(format!("the number does not fit {to}")))
 }
 
@@ -102,7 +102,7 @@ pub(super) fn connect_schema(of: &SqlType, name: Option<&str>) -> Schema {
         }
         SqlType::Bytes => Schema::of(Type::Bytes),
         SqlType::Date => Logical::Date.into(),
-        SqlType::Time => Logical::Time.into(),
+        SqlType::Time | SqlType::MicroTime => Logical::Time.into(),
         SqlType::Timestamp | SqlType::Instant | SqlType::LocalTimestamp => Logical::Timestamp.into(),
         SqlType::Decimal { precision, scale } => {
             let mut schema = Schema::from(Logical::Decimal(scale.cast_signed()));
@@ -172,7 +172,7 @@ pub(super) fn import(value: Value, schema: Option<&Schema>, to: &SqlType) -> Com
         }
         (value, _) => match (value.as_i64(), schema.filter(|_| to.is_temporal()).and_then(named_time)) {
             (Some(number), Some((of, per_ms))) if !matches!(value, Value::Timestamp(_) | Value::Time(_)) => {
-                if of.is_timestamp() && to.is_timestamp() {
+                if of.declarable() == to.declarable() {
                     in_ms(number, per_ms, to)?
                 } else {
                     import_single(in_ms(number, per_ms, &of.declarable())?, to)?
@@ -212,7 +212,9 @@ pub(super) fn of_integer(number: i64, to: &SqlType) -> Option<Value> {
         SqlType::Integer => number.try_into().ok().map(Value::Int32),
         SqlType::BigInt => Some(Value::Int64(number)),
         SqlType::Date => number.try_into().ok().map(Value::Date),
-        SqlType::Time => number.try_into().ok().filter(|ms| (0..86_400_000).contains(ms)).map(Value::Time),
+        SqlType::Time | SqlType::MicroTime => {
+            number.try_into().ok().filter(|ms| (0..86_400_000).contains(ms)).map(Value::Time)
+        }
         _ if to.is_timestamp() => Some(Value::Timestamp(number)),
         _ => None,
     }

@@ -103,7 +103,7 @@ impl ReaderSchema {
                     .iter()
                     .find(|(unit, _)| logical.ends_with(unit))
                     .map_or(1, |it| it.1);
-                in_ms(number.as_i64().unwrap_or(0), per_ms, to)?
+                return in_ms(number.as_i64().unwrap_or(0), per_ms, to);
             }
             _ => return read_json(&json.to_string(), to, NameCase::Capitals),
         };

@@ -95,7 +95,7 @@ impl PartReader {
             part,
             layout: layout.clone(),
             wanted,
-            has_only_ms: !read_as.contains(|of| matches!(of, SqlType::Instant | SqlType::LocalTimestamp)),
+            has_only_ms: !read_as.contains(SqlType::has_micros),
             read_as,
             schemas: schemas.clone(),
             known: BTreeMap::new(),

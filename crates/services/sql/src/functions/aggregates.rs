@@ -5,8 +5,9 @@
 
 use super::CallSite;
 use super::FunctionBody::Aggregate;
+use super::call::outside_calendar;
 use crate::syntax::tree::Arithmetic;
-use crate::types::{Computed, SqlType, as_double, calculate, cast, compare, compare_rows, is_same};
+use crate::types::{Computed, SqlType, as_double, calculate, cast, compare, compare_rows, is_same, time};
 use ottla_connector::Value;
 
 /// The most items of `COLLECT_LIST` and `COLLECT_SET`, and the most keys of `HISTOGRAM`, as in ksqlDB.
@@ -97,7 +98,10 @@ const AVG: Aggregator = Aggregator {
     remove: Some(|_, sums, less| add_each(sums, &less, -1.0)),
     result: |site, sums| {
         let mean = if let [count @ (1.0..), sum] = doubles(sums)[..] { sum / count } else { 0.0 };
-        cast(&Value::Float64(mean), &SqlType::Double, &site.result)
+        if site.result != SqlType::Interval {
+            return Ok(Value::Float64(mean));
+        }
+        time::of_micros((mean * 1000.0).round() as i128, &site.result).ok_or_else(outside_calendar)
     },
     needs_order: false,
 };

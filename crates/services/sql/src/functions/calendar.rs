@@ -55,9 +55,9 @@ const PATTERNS: [(&str, &str); 21] = [
 functions! {
     "NOW" "-> TIMESTAMP" "Returns the start of a `SELECT` that ends, and in other queries the present moment. `CURRENT_TIMESTAMP` is the same."
         "NOW() > TIMESTAMP '2020-01-01'" => "true", Strict(|_| Ok(Value::Timestamp(now_ms())));
-    "DATE_TRUNC" "STRING, TIMESTAMP -> TIMESTAMP" "Returns the start of the `'second'`, `'minute'`, `'hour'`, `'day'`, `'week'`, `'month'`, `'quarter'` or `'year'`."
+    "DATE_TRUNC" "STRING, TIMESTAMP -> TIMESTAMP | STRING, TIMESTAMP, STRING -> TIMESTAMPTZ" "Returns the start of the `'second'`, `'minute'`, `'hour'`, `'day'`, `'week'`, `'month'`, `'quarter'` or `'year'`, in UTC or in a zone."
         "DATE_TRUNC('month', TIMESTAMP '2026-12-23T14:00')" => r#""2026-12-01T00:00:00.000""#,
-        Strict(|it| it.time_result(Some(truncated(it.text(0), it.micros(1))?)));
+        Strict(truncated_in_zone);
     "DATE_PART" "STRING, TIMESTAMP -> DOUBLE | STRING, INTERVAL -> DOUBLE | STRING, CALENDAR INTERVAL -> DOUBLE | STRING, TIME -> DOUBLE"
         "Returns such a unit, `'dow'`, `'isodow'`, `'doy'`, or the seconds for `'epoch'`. `EXTRACT(unit FROM time)` is the same."
         "DATE_PART('hour', TIMESTAMP '2026-12-23T14:00')" => "14", Strict(|it| any_part(it).map(Value::Float64));
@@ -97,9 +97,13 @@ pub(super) fn check_literal(function: &str, at: usize, text: &str) -> Computed<(
     }
 }
 
-/// Returns whether `DATE_PART` has no fraction for this unit.
-pub(crate) fn is_whole_field(unit: &str) -> bool {
-    !matches!(singular(unit).as_str(), "epoch" | "second")
+/// Returns the places behind the point that `DATE_PART` has for a unit, or None if that part is a `DOUBLE`.
+pub(crate) fn field_places(unit: &str) -> Option<u32> {
+    match singular(unit).as_str() {
+        "epoch" | "second" => None,
+        "millisecond" => Some(3),
+        _ => Some(0),
+    }
 }
 
 fn singular(unit: &str) -> String {
@@ -127,6 +131,18 @@ fn date_of_parts(arguments: &Arguments<'_>) -> Option<i32> {
     let year = i16::try_from(arguments.integer(0)).ok().filter(|year| *year > 0)?;
     let date = Date::new(year, arguments.integer(1).try_into().ok()?, arguments.integer(2).try_into().ok()?).ok()?;
     (instant(date.into()).ok()? / DAY).try_into().ok()
+}
+
+/// As in PostgreSQL, a unit within a day keeps the offset of its time, also in an hour that the clocks show twice.
+fn truncated_in_zone(arguments: &Arguments<'_>) -> Computed<Value> {
+    let (unit, micros, zone) = (arguments.text(0), arguments.micros(1), zone(arguments, 2)?);
+    if arguments.is_null(2) {
+        return arguments.time_result(Some(truncated(unit, micros)?));
+    }
+    let local = to_clocks(micros, &zone).ok_or_else(outside_calendar)?;
+    let start = truncated(unit, local)?;
+    let is_short = LENGTHS.iter().any(|(name, length)| *name == singular(unit) && *length < DAY);
+    arguments.time_result(if is_short { Some(micros - (local - start)) } else { from_clocks(start, &zone) })
 }
 
 fn truncated(unit: &str, micros: i128) -> Computed<i128> {
@@ -181,7 +197,7 @@ fn part(unit: &str, micros: i128, of: &SqlType) -> Computed<f64> {
         "epoch" if micros % MICROS_PER_MS == 0 => (micros / MICROS_PER_MS) as f64 / 1000.0,
         "epoch" => micros as f64 / SECOND as f64,
         "microsecond" => (of_day % MINUTE) as f64,
-        "millisecond" => (of_day % MINUTE / MICROS_PER_MS) as f64,
+        "millisecond" => (of_day % MINUTE) as f64 / MICROS_PER_MS as f64,
         "second" => (of_day % MINUTE) as f64 / SECOND as f64,
         "minute" => (of_day / MINUTE % 60) as f64,
         "hour" => (of_day / HOUR) as f64,

@@ -52,9 +52,17 @@ impl CallSite {
         result: SqlType,
         literals: Vec<Value>,
     ) -> Self {
+        let order: fn(&Value, &Value) -> Ordering = match &types[..] {
+            [SqlType::CalendarInterval, ..] => |left, right| {
+                let length = |it: &Value| (*it != Value::Null).then(|| time::interval_length(it));
+                length(left).cmp(&length(right))
+            },
+            all if all.iter().any(|of| of.contains(SqlType::has_times)) => compare_by_time,
+            _ => compare,
+        };
         CallSite {
             function,
-            order: if types.iter().any(|of| of.contains(SqlType::has_times)) { compare_by_time } else { compare },
+            order,
             types: types.into(),
             result,
             literals,

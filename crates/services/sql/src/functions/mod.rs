@@ -32,7 +32,7 @@ mod times;
 mod urls;
 
 pub(crate) use aggregates::{Aggregator, COUNT, MEMBER_COUNT, count_in_window};
-pub(crate) use calendar::is_whole_field;
+pub(crate) use calendar::field_places;
 pub(crate) use call::{Arguments, CallSite};
 pub(crate) use collections::map_of;
 pub(crate) use json::compact;

@@ -2,7 +2,7 @@
 //!
 //! A parameter is a type, `ANY`, `UNIT` (a word such as `HOURS`) or a variable. The variable `N` is a number, `C` is a type that is
 //! not nested, and `T`, `K` and `V` are any type. Arguments of one variable are widened to a common type. `[INT]` may be left
-//! out, `INT...` may be repeated, and `const INT` must be a literal. A `TIMESTAMP` in a result has the zone and the
+//! out, `INT...` may be repeated, and `const INT` must be a literal. A `TIMESTAMP` or `TIME` in a result has the zone and the
 //! precision of those among the arguments.
 
 use super::SqlFunction;
@@ -65,12 +65,17 @@ fn resolve(signature: &str, arguments: &[SqlType]) -> Option<Resolution> {
     let resolved = |(at, argument): (usize, &SqlType)| match parameter(at).strip_prefix("const ") {
         Some(shape) => Parameter::Literal(substitute(shape, &variables)),
         None => match substitute(parameter(at), &variables) {
-            of if parameter(at) != "ANY" && of.declarable() != argument.declarable() => Parameter::Value(of),
+            of if parameter(at) != "ANY" && !has_same_values(&of, argument) => Parameter::Value(of),
             _ => Parameter::Value(argument.clone()),
         },
     };
     let parameters = arguments.iter().enumerate().map(resolved).collect();
     Some(Resolution { parameters, result: substitute(result, &variables).computed_from(arguments) })
+}
+
+fn has_same_values(one: &SqlType, other: &SqlType) -> bool {
+    let has_months = |of: &SqlType| of.contains(|part| *part == SqlType::CalendarInterval);
+    one.declarable() == other.declarable() && has_months(one) == has_months(other)
 }
 
 /// Splits at the commas outside of angle brackets.
@@ -101,7 +106,8 @@ fn bind<'a>(shape: &'a str, argument: &SqlType, variables: &mut Variables<'a>) -
         ("N", ..) if !argument.is_number() => None,
         ("C", ..) if argument.is_nested() => None,
         ("TIMESTAMP", ..) if !argument.is_timestamp() => (*argument == SqlType::Date).then_some(()),
-        ("N" | "C" | "T" | "K" | "V" | "TIMESTAMP", ..) => {
+        ("TIME", ..) if !argument.is_time_of_day() => None,
+        ("N" | "C" | "T" | "K" | "V" | "TIMESTAMP" | "TIME", ..) => {
             let known = variables.entry(name).or_insert(SqlType::Null);
             *known = known.common(argument)?;
             Some(())

@@ -90,11 +90,10 @@ fn parsed(arguments: &Arguments<'_>) -> Computed<Value> {
 
 fn shifted(arguments: &Arguments<'_>, direction: i64) -> Computed<Value> {
     let shift = direction * arguments.integer(0) * arguments.integer(1);
-    if arguments.site.result.is_timestamp() {
+    if arguments.site.result.counts_ms() {
         return arguments.time_result(Some(arguments.micros(2) + i128::from(shift) * MICROS_PER_MS));
     }
-    let shift = if arguments.site.result == SqlType::Date { shift / DAY_MS * DAY_MS } else { shift };
-    let instant = date::instant(arguments.value(2)).and_then(|ms| ms.checked_add(shift));
+    let instant = date::instant(arguments.value(2)).and_then(|ms| ms.checked_add(shift / DAY_MS * DAY_MS));
     of_result_type(arguments, instant.ok_or_else(outside_calendar)?)
 }
 

@@ -223,6 +223,15 @@ fn date_time_of_a_json_schema_is_compared_as_a_time() {
 }
 
 #[test]
+fn time_of_day_in_avro_keeps_its_microseconds() {
+    let bench = with_values([&b"\0\0\0\0\x01\xa4\x13"[..]]);
+    let field = r#"{"name": "at", "type": {"type": "long", "logicalType": "time-micros"}}"#;
+    bench.register(1, Format::Avro, &format!(r#"{{"type": "record", "name": "R", "fields": [{field}]}}"#));
+
+    assert_eq!(bench.surveyed("SELECT at FROM t WHERE at = '00:00:00.001234'"), "00:00:00.001234");
+}
+
+#[test]
 fn name_means_the_field_with_its_spelling() {
     let bench = with_values([&br#"{"e":"kline","E":1,"k":{"v":"10","V":"4"}}"#[..], br#"{"e":"ping","k":{"v":"7"}}"#]);
 

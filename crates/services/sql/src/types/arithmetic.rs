@@ -37,14 +37,14 @@ pub(crate) fn arithmetic_type(operator: Arithmetic, left: &SqlType, right: &SqlT
 /// Times and intervals are computed as the integers that they hold: days in a date, and otherwise ms.
 fn temporal_type(operator: Arithmetic, left: &SqlType, right: &SqlType) -> Option<SqlType> {
     use Arithmetic::{Add, Divide, Multiply, Subtract};
-    use SqlType::{BigInt, Date, Integer, Interval, Time};
+    use SqlType::{BigInt, Date, Integer, Interval};
     Some(match (left, operator, right) {
         (time, Add | Subtract, Interval) | (Interval, Add, time) if time.is_timestamp() => time.clone(),
         (_, Subtract, _) if left.is_timestamp() && right.is_timestamp() => Interval,
         (Date, Add | Subtract, Integer | BigInt) | (Integer | BigInt, Add, Date) => Date,
         (Date, Subtract, Date) => Integer,
-        (Time, Subtract, Time)
-        | (Interval, Add | Subtract, Interval)
+        (_, Subtract, _) if left.is_time_of_day() && right.is_time_of_day() => Interval,
+        (Interval, Add | Subtract, Interval)
         | (Interval, Multiply | Divide, Integer | BigInt)
         | (Integer | BigInt, Multiply, Interval) => Interval,
         _ => return None,

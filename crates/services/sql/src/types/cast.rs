@@ -43,17 +43,14 @@ pub(crate) fn cast(value: &Value, from: &SqlType, to: &SqlType) -> Computed<Valu
             };
             Value::Struct(to.iter().map(field).collect::<Computed<_>>()?)
         }
-        // As in PostgreSQL's comparisons, a month has 30 days.
         (_, SqlType::CalendarInterval, _) => {
-            let (months, rest) = time::interval_parts(value);
-            let micros = i128::from(months) * i128::from(30 * time::DAY_MS) * time::MICROS_PER_MS + rest;
-            time::of_micros(micros, to).ok_or_else(|| bad("the interval is too long"))?
+            time::of_micros(time::interval_length(value), to).ok_or_else(|| bad("the interval is too long"))?
         }
+        (_, _, SqlType::CalendarInterval) => Value::Struct(vec![Value::Int32(0), value.clone()]),
         (Value::Decimal(_), _, SqlType::Interval) => with_micros(value, to)?,
-        _ if to.is_timestamp() => with_micros(value, to)?,
+        _ if to.is_timestamp() || to.is_time_of_day() => with_micros(value, to)?,
         (Value::Boolean(flag), ..) => number_as(&Value::Int32((*flag).into()), to)?,
-        (_, _, SqlType::Date) => at_instant(value, Logical::Date)?,
-        (_, _, SqlType::Time) => at_instant(value, Logical::Time)?,
+        (_, _, SqlType::Date) => date_of(value)?,
         _ => number_as(value, to)?,
     })
 }
@@ -75,7 +72,7 @@ pub(crate) fn parse_as(text: &str, to: &SqlType) -> Computed<Value> {
             trimmed.parse::<Decimal>().ok().map(|it| decimal::fit(&it, *precision, *scale)).transpose()?
         }
         SqlType::Date => time::parse_date(trimmed).map(Value::Date),
-        SqlType::Time => time::parse_time(trimmed).map(Value::Time),
+        SqlType::Time | SqlType::MicroTime => time::parse_time(trimmed).and_then(|micros| time::of_micros(micros, to)),
         SqlType::Timestamp | SqlType::Instant | SqlType::LocalTimestamp => {
             time::parse_micros(trimmed).and_then(|micros| time::of_micros(micros, to))
         }
@@ -96,8 +93,10 @@ fn field_named(fields: &[(String, SqlType)], name: &str, target: &[(String, SqlT
     fields.iter().position(|(own, _)| own == name).or_else(|| fields.iter().position(|(own, _)| is_free(own)))
 }
 
-fn at_instant(value: &Value, logical: Logical) -> Computed<Value> {
-    time::whole_ms(value).and_then(|ms| date::at(ms, logical)).ok_or_else(|| bad("the time is outside of the calendar"))
+fn date_of(value: &Value) -> Computed<Value> {
+    time::whole_ms(value)
+        .and_then(|ms| date::at(ms, Logical::Date))
+        .ok_or_else(|| bad("the time is outside of the calendar"))
 }
 
 fn with_micros(value: &Value, to: &SqlType) -> Computed<Value> {

@@ -80,7 +80,10 @@ pub enum SqlType {
     },
     Bytes,
     Date,
+    /// The time of day of ksqlDB and of declared columns, in ms.
     Time,
+    /// PostgreSQL's `time`, in microseconds.
+    MicroTime,
     /// The timestamp of ksqlDB and of declared columns: an instant in ms.
     Timestamp,
     /// PostgreSQL's `timestamptz`: an instant in microseconds. `time.rs` describes the values.
@@ -124,7 +127,16 @@ impl SqlType {
     }
 
     pub(crate) fn is_temporal(&self) -> bool {
-        matches!(self, SqlType::Date | SqlType::Time) || self.is_timestamp()
+        *self == SqlType::Date || self.is_time_of_day() || self.is_timestamp()
+    }
+
+    pub(crate) fn is_time_of_day(&self) -> bool {
+        matches!(self, SqlType::Time | SqlType::MicroTime)
+    }
+
+    /// Returns whether it is a time that keeps microseconds.
+    pub(crate) fn has_micros(&self) -> bool {
+        matches!(self, SqlType::Instant | SqlType::LocalTimestamp | SqlType::MicroTime)
     }
 
     /// Returns whether the type is a timestamp, with or without a zone.
@@ -134,7 +146,7 @@ impl SqlType {
 
     /// Returns whether the values are ms that may have a fraction.
     pub(crate) fn counts_ms(&self) -> bool {
-        self.is_timestamp() || *self == SqlType::Interval
+        self.is_timestamp() || self.is_time_of_day() || *self == SqlType::Interval
     }
 
     /// Returns whether the values are texts.
@@ -169,6 +181,7 @@ impl SqlType {
         self.with_leaves(&|leaf| match leaf {
             _ if leaf.is_text() => SqlType::String,
             _ if leaf.is_timestamp() => SqlType::Timestamp,
+            SqlType::MicroTime => SqlType::Time,
             SqlType::CalendarInterval => SqlType::Interval,
             other => other.clone(),
         })
@@ -246,7 +259,7 @@ impl SqlType {
 
     /// Returns the narrowest type that holds the values of both types.
     pub(crate) fn common(&self, other: &SqlType) -> Option<SqlType> {
-        use SqlType::{Array, BigInt, Date, Double, Integer, Json, Map, Null, Struct};
+        use SqlType::{Array, BigInt, CalendarInterval, Date, Double, Integer, Interval, Json, Map, Null, Struct};
         Some(match (self, other) {
             _ if self == other => self.clone(),
             (Null, known) | (known, Null) => known.clone(),
@@ -254,6 +267,8 @@ impl SqlType {
             (Double, number) | (number, Double) if number.is_number() => Double,
             (Date, time) | (time, Date) if time.is_timestamp() => time.clone(),
             _ if self.is_timestamp() && other.is_timestamp() => SqlType::Instant,
+            _ if self.is_time_of_day() && other.is_time_of_day() => SqlType::MicroTime,
+            (Interval, CalendarInterval) | (CalendarInterval, Interval) => CalendarInterval,
             (Json { .. }, Json { .. }) => Json { has_times: true },
             _ if self.is_text() && other.is_text() && (self.has_json() || other.has_json()) => {
                 SqlType::JsonOrText { has_times: self.has_times() || other.has_times() }
@@ -291,6 +306,7 @@ pub(crate) fn cast_target(syntax: &TypeSyntax, named: &NamedTypes) -> Checked<Sq
     Ok(match (SqlType::resolve(syntax, named)?, syntax) {
         (SqlType::Timestamp, TypeSyntax::Named(name, _)) if name.name() == "TIMESTAMP" => SqlType::LocalTimestamp,
         (SqlType::Timestamp, _) => SqlType::Instant,
+        (SqlType::Time, _) => SqlType::MicroTime,
         (other, _) => other,
     })
 }

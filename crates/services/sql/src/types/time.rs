@@ -1,6 +1,6 @@
 //! Dates, times and timestamps in the texts of ISO 8601. A text without a zone is in UTC.
 //!
-//! The value of a timestamp or an interval counts ms. One with a fraction of a ms is a decimal with three places, so each time
+//! The value of a timestamp, a time of day or an interval counts ms. One with a fraction of a ms is a decimal with three places, so each time
 //! has one value, and a time without such a fraction has the value that topics and stores hold.
 
 use super::SqlType;
@@ -31,11 +31,15 @@ pub(crate) fn whole_ms(value: &Value) -> Option<i64> {
     micros(value)?.div_euclid(MICROS_PER_MS).try_into().ok()
 }
 
-/// Returns an interval or a timestamp. [`SqlType::Timestamp`] drops the fraction of a ms.
+/// Returns an interval, a timestamp or its time of day. The types of declared columns drop the fraction of a ms.
 pub(crate) fn of_micros(micros: i128, of: &SqlType) -> Option<Value> {
+    let micros = if of.is_time_of_day() { micros.rem_euclid(i128::from(DAY_MS) * MICROS_PER_MS) } else { micros };
     let ms = i64::try_from(micros.div_euclid(MICROS_PER_MS)).ok()?;
     Some(match of {
-        _ if micros % MICROS_PER_MS != 0 && *of != SqlType::Timestamp => Decimal::new(micros, 3).into(),
+        _ if micros % MICROS_PER_MS != 0 && !matches!(of, SqlType::Timestamp | SqlType::Time) => {
+            Decimal::new(micros, 3).into()
+        }
+        _ if of.is_time_of_day() => Value::Time(ms.try_into().ok()?),
         SqlType::Interval => Value::Int64(ms),
         _ => Value::Timestamp(ms),
     })
@@ -49,6 +53,12 @@ pub(crate) fn interval_parts(value: &Value) -> (i64, i128) {
         }
         fixed => (0, micros(fixed).unwrap_or(0)),
     }
+}
+
+/// Returns the microseconds by which any interval is compared. As in PostgreSQL, a month has 30 days.
+pub(crate) fn interval_length(value: &Value) -> i128 {
+    let (months, rest) = interval_parts(value);
+    i128::from(months) * i128::from(30 * DAY_MS) * MICROS_PER_MS + rest
 }
 
 /// Returns the time on the clocks of a zone.
@@ -110,9 +120,9 @@ pub(crate) fn parse_date(text: &str) -> Option<i32> {
     i32::try_from(instant_in(calendar_date(text)?.into(), &TimeZone::UTC)? / DAY_MS).ok()
 }
 
-/// Returns the ms since midnight.
-pub(crate) fn parse_time(text: &str) -> Option<i32> {
-    i32::try_from(clock_time(text)?.duration_since(Time::midnight()).as_millis()).ok()
+/// Returns the microseconds since midnight.
+pub(crate) fn parse_time(text: &str) -> Option<i128> {
+    Some(clock_time(text)?.duration_since(Time::midnight()).as_micros())
 }
 
 fn calendar_date(text: &str) -> Option<Date> {
@@ -135,9 +145,9 @@ pub(crate) fn timestamp_text(ms: i64) -> String {
     formatted(ms, "%Y-%m-%dT%H:%M:%S%.3f")
 }
 
-/// Writes a timestamp or an interval that has a fraction of a ms.
+/// Writes a time or an interval that has a fraction of a ms.
 pub(crate) fn micros_text(micros: i128, of: &SqlType) -> String {
-    if *of != SqlType::Interval {
+    if of.is_timestamp() {
         let ms = micros.div_euclid(MICROS_PER_MS) as i64;
         return format!("{}{:03}", timestamp_text(ms), micros.rem_euclid(MICROS_PER_MS));
     }
