@@ -43,6 +43,9 @@ const STATEMENTS: &[&str] = &[
     "SELECT id, COUNT(*) FROM t WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY id",
     "SELECT id, COUNT(*) FROM t WINDOW SESSION (1 HOUR) GROUP BY id",
     "SELECT id, COUNT(*) FROM t GROUP BY id EMIT CHANGES",
+    "SELECT MEDIAN(id) OVER (ORDER BY id ROWS 1000 PRECEDING) FROM t",
+    "SELECT SPLIT(REPEAT('a', 300000 + id), '') FROM t",
+    "SELECT * FROM t, GENERATE_SERIES(TIMESTAMP '2026-01-01', TIMESTAMP '2026-01-10', INTERVAL '1 second')",
 ];
 
 static LIVE_BYTES: AtomicUsize = AtomicUsize::new(0);
@@ -167,4 +170,6 @@ async fn no_statement_allocates_more_than_its_budget() {
         assert!(error.as_ref().is_some_and(|it| it.contains("bytes of memory")), "{statement}: {error:?}");
         assert!((BUDGET_BYTES / 3..BUDGET_BYTES + FIXED_BYTES).contains(&peak), "{statement} has taken {peak} bytes");
     }
+    let (peak, error) = measured(&gate, &client, "SELECT GENERATE_SERIES(1, 1000000)").await;
+    assert!(error.is_some() && peak < FIXED_BYTES, "a series has taken {peak} bytes");
 }

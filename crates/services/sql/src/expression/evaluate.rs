@@ -245,7 +245,8 @@ impl Expression {
         if let Some(budget) = bindings.rules.budget {
             budget.admit(values.iter().map(|value| value.size()).sum()).map_err(bad)?;
         }
-        code(&Arguments { site, values: &values }).map_err(|why| bad(format!("{}: {why}", site.function.name)))
+        code(&Arguments { site, values: &values, budget: bindings.rules.budget })
+            .map_err(|why| bad(format!("{}: {why}", site.function.name)))
     }
 
     fn with_lambdas(&self, usage: LambdaUse, bindings: Bindings<'_>) -> Computed<Value> {

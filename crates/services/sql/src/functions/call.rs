@@ -1,6 +1,7 @@
 //! A function at one place of a query, and the arguments of one call.
 
 use super::SqlFunction;
+use crate::budget::QueryBudget;
 use crate::syntax::tree::SortOrder;
 use crate::types::{Computed, GroupKey, SqlType, as_double, bad, compare, compare_by_time, time};
 use ottla_connector::Value;
@@ -11,6 +12,9 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
+
+/// The items of an array between two looks at the budget.
+const ITEMS_PER_LOOK: usize = 1024;
 
 /// A text, and the pattern that was compiled from it.
 type CompiledText = (String, Arc<dyn Any + Send + Sync>);
@@ -43,6 +47,8 @@ pub(crate) struct AggregateModifiers {
 pub(crate) struct Arguments<'a> {
     pub(crate) site: &'a CallSite,
     pub(crate) values: &'a [Cow<'a, Value>],
+    /// That of a bare `SELECT`.
+    pub(crate) budget: Option<&'a QueryBudget>,
 }
 
 impl CallSite {
@@ -168,6 +174,33 @@ impl<'a> Arguments<'a> {
         if let Value::Map(entries) = self.value(at) { entries } else { &[] }
     }
 
+    /// Checks that the query has room for a result that is about to be built.
+    pub(super) fn admit(&self, bytes: usize) -> Computed<()> {
+        self.budget.map_or(Ok(()), |budget| budget.admit(bytes).map_err(bad))
+    }
+
+    /// Returns an array that can be much larger than the arguments. It ends as soon as the query has no room for it.
+    pub(super) fn array(&self, items: impl IntoIterator<Item = Value>) -> Computed<Value> {
+        self.try_array(items.into_iter().map(Ok))
+    }
+
+    pub(super) fn try_array(&self, items: impl Iterator<Item = Computed<Value>>) -> Computed<Value> {
+        self.admit(items.size_hint().0 * size_of::<Value>())?;
+        let mut all = Vec::with_capacity(items.size_hint().0);
+        let mut content_bytes = 0;
+        for item in items {
+            let item = item?;
+            content_bytes += item.size() - size_of::<Value>();
+            // A full list is copied into one of twice the size.
+            if all.len() == all.capacity() || all.len().is_multiple_of(ITEMS_PER_LOOK) {
+                let places = all.capacity() * if all.len() == all.capacity() { 3 } else { 1 };
+                self.admit(content_bytes + places * size_of::<Value>())?;
+            }
+            all.push(item);
+        }
+        Ok(Value::Array(all))
+    }
+
     /// Returns the pattern in an argument. It is compiled again only if its text differs from that of the last call.
     pub(super) fn compiled<T: Send + Sync + 'static>(
         &self,
@@ -201,10 +234,6 @@ pub(super) fn limited(length: usize) -> Computed<usize> {
 
 pub(super) fn string(text: impl Into<String>) -> Value {
     Value::String(text.into())
-}
-
-pub(super) fn strings(texts: impl IntoIterator<Item = impl Into<String>>) -> Value {
-    Value::Array(texts.into_iter().map(string).collect())
 }
 
 pub(super) fn count(number: usize) -> Value {

@@ -149,6 +149,7 @@ fn cube(arguments: &Arguments<'_>) -> Computed<Value> {
     if arguments.value(0).size() << present(arguments).count() > CUBE_BYTES_MAX {
         return Err(bad(format!("the rows have more than {CUBE_BYTES_MAX} bytes")));
     }
+    arguments.admit(arguments.value(0).size() << present(arguments).count())?;
     let mut rows = vec![Vec::new()];
     for item in arguments.items(0) {
         let choices = [&Value::Null].into_iter().chain(Some(item).filter(|item| **item != Value::Null));
@@ -211,13 +212,10 @@ fn time_series(arguments: &Arguments<'_>) -> Computed<Value> {
     if direction == 0 {
         return Err(bad("the step is 0"));
     }
-    let mut times = Vec::new();
-    for time in std::iter::successors(Some(first), |time| step(*time)).take_while(|time| (last - time) * direction >= 0)
-    {
-        limited(times.len() + 1)?;
-        times.push(time::of_micros(time, of).ok_or_else(outside_calendar)?);
-    }
-    Ok(Value::Array(times))
+    let times =
+        std::iter::successors(Some(first), |time| step(*time)).take_while(|time| (last - time) * direction >= 0);
+    let item = |(time, count)| limited(count).and_then(|_| time::of_micros(time, of).ok_or_else(outside_calendar));
+    arguments.try_array(times.zip(1..).map(item))
 }
 
 fn series(arguments: &Arguments<'_>, step: i64) -> Computed<Value> {
@@ -233,7 +231,7 @@ fn series(arguments: &Arguments<'_>, step: i64) -> Computed<Value> {
         Value::Int32(_) => Value::Int32((first + step * at as i128) as i32),
         _ => Value::Int64((first + step * at as i128) as i64),
     };
-    Ok(Value::Array((0..length).map(number).collect()))
+    arguments.array((0..length).map(number))
 }
 
 fn entries(arguments: &Arguments<'_>) -> Computed<Value> {

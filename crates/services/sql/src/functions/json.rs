@@ -2,7 +2,7 @@
 
 use super::Arguments;
 use super::FunctionBody::{Lenient, Rows, Strict};
-use super::call::{count, string, strings};
+use super::call::{count, string};
 use super::collections::map_of;
 use crate::types::{Computed, SqlType, bad, is_same};
 use ottla_connector::Value;
@@ -32,9 +32,9 @@ functions! {
     "JSON_ARRAY_CONTAINS" "STRING, C -> BOOLEAN" "Returns whether a text is an array with this item."
         "JSON_ARRAY_CONTAINS('[1, 2]', 2)" => "true", Lenient(contains);
     "JSON_ITEMS" "STRING -> ARRAY<JSON>" "Returns the items of an array, each as JSON." r#"JSON_ITEMS('[1, {"a": 2}]')"#
-        => r#"["1","{\"a\":2}"]"#, Strict(|it| Ok(items(checked(it.text(0))?).map_or(Value::Null, |all| strings(all.into_iter().map(compact)))));
+        => r#"["1","{\"a\":2}"]"#, Strict(|it| items(checked(it.text(0))?).map_or(Ok(Value::Null), |all| it.array(all.into_iter().map(compact).map(string))));
     "JSON_KEYS" "STRING -> ARRAY<STRING>" "Returns the names of an object." r#"JSON_KEYS('{"a": 1, "b": 2}')"# => r#"["a","b"]"#,
-        Strict(|it| Ok(members(checked(it.text(0))?).map_or(Value::Null, |all| strings(all.into_iter().map(|(name, _)| name)))));
+        Strict(|it| members(checked(it.text(0))?).map_or(Ok(Value::Null), |all| it.array(all.into_iter().map(|(name, _)| string(name)))));
     "JSON_RECORDS" "STRING -> MAP<STRING, STRING>" "Returns the members of an object, with values as `EXTRACTJSONFIELD` returns them."
         r#"JSON_RECORDS('{"a": 1}')"# => r#"{"a":"1"}"#, Strict(records);
     "JSON_ARRAY_ELEMENTS" "STRING -> JSON" "Makes a row for each item of an array. It and the next four functions also stand in `FROM`."
@@ -95,13 +95,13 @@ fn text_or_null(json: &str) -> Value {
 fn item_rows(arguments: &Arguments<'_>, row: fn(&str) -> Value) -> Computed<Value> {
     let Some(json) = arguments.value(0).as_str() else { return Ok(Value::Null) };
     let all = items(json.trim()).ok_or_else(|| bad("the text is no JSON array"))?;
-    Ok(Value::Array(all.into_iter().map(row).collect()))
+    arguments.array(all.into_iter().map(row))
 }
 
 fn member_rows(arguments: &Arguments<'_>, row: fn(Value, &str) -> Value) -> Computed<Value> {
     let Some(json) = arguments.value(0).as_str() else { return Ok(Value::Null) };
     let all = members(json.trim()).ok_or_else(|| bad("the text is no JSON object"))?;
-    Ok(Value::Array(all.into_iter().map(|(name, json)| row(string(name), json)).collect()))
+    arguments.array(all.into_iter().map(|(name, json)| row(string(name), json)))
 }
 
 /// As in ksqlDB, text behind the first value is ignored.

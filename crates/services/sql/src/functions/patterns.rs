@@ -2,7 +2,8 @@
 
 use super::Arguments;
 use super::FunctionBody::Strict;
-use super::call::{limited, string, strings};
+use super::aggregates::items;
+use super::call::{limited, string};
 use crate::types::{Computed, bad};
 use ottla_connector::Value;
 use ottla_java::pattern::{Replacement, Search};
@@ -15,9 +16,9 @@ const CLASSES: [&str; 12] =
 functions! {
     "REGEXP_EXTRACT" "STRING, STRING, [INT] -> STRING"
         "Returns the first match of a pattern in a text, or one group of that match." r"REGEXP_EXTRACT('#(\d+)', 'order #42', 1)" => r#""42""#,
-        Strict(|it| Ok(groups(it, 1)?.pop().unwrap_or_default()));
+        Strict(|it| groups(it, 1).map(|found| items(&found).first().cloned().unwrap_or_default()));
     "REGEXP_EXTRACT_ALL" "STRING, STRING, [INT] -> ARRAY<STRING>" "Like `REGEXP_EXTRACT`, for all matches."
-        r"REGEXP_EXTRACT_ALL('\d', 'a1b2')" => r#"["1","2"]"#, Strict(|it| groups(it, usize::MAX).map(Value::Array));
+        r"REGEXP_EXTRACT_ALL('\d', 'a1b2')" => r#"["1","2"]"#, Strict(|it| groups(it, usize::MAX));
     "REGEXP_REPLACE" "STRING, STRING, STRING, [STRING] -> STRING"
         r"Replaces each match of a pattern in a text. In the replacement, `$1` stands for the first group. With flags, it follows PostgreSQL: the group is `\1`, only `'g'` replaces more than the first match, and `'i'` ignores the case."
         r"REGEXP_REPLACE('a1b2', '(\d)', '<$1>')" => r#""a<1>b<2>""#, Strict(replaced);
@@ -36,11 +37,11 @@ pub(super) fn compile(text: &str) -> Computed<Search> {
     Search::new(text).map_err(|why| bad(format!("the pattern is wrong: {why}")))
 }
 
-fn groups(arguments: &Arguments<'_>, matches_max: usize) -> Computed<Vec<Value>> {
+fn groups(arguments: &Arguments<'_>, matches_max: usize) -> Computed<Value> {
     let group = usize::try_from(arguments.integer(2)).map_err(|_| bad("the number of the group is negative"))?;
     let pattern = pattern(arguments, 0)?;
     let found = pattern.groups(arguments.text(1), group).take(matches_max);
-    found.map(|group| Ok(group.map_err(bad)?.map_or(Value::Null, string))).collect()
+    arguments.try_array(found.map(|group| Ok(group.map_err(bad)?.map_or(Value::Null, string))))
 }
 
 fn is_found(arguments: &Arguments<'_>) -> Computed<Value> {
@@ -103,7 +104,7 @@ fn java_replacement(text: &str) -> String {
 
 fn split(arguments: &Arguments<'_>) -> Computed<Value> {
     if arguments.text(1).is_empty() {
-        return Ok(strings(arguments.text(0).chars()));
+        return arguments.array(arguments.text(0).chars().map(string));
     }
-    pattern(arguments, 1)?.split(arguments.text(0)).map(strings).map_err(bad)
+    arguments.array(pattern(arguments, 1)?.split(arguments.text(0)).map_err(bad)?.into_iter().map(string))
 }

@@ -2,10 +2,9 @@
 
 use super::Arguments;
 use super::FunctionBody::{Lenient, Strict};
-use super::call::{count, limited, string, strings};
+use super::call::{count, limited, string};
 use crate::types::{Computed, SqlType, bad};
 use ottla_connector::Value;
-use std::ops::Range;
 
 functions! {
     "LEN" "STRING -> INT | BYTES -> INT" "Returns the number of characters or bytes." "LEN('größe')" => "5",
@@ -139,21 +138,23 @@ fn position(arguments: &Arguments<'_>) -> Computed<Value> {
 
 fn split(arguments: &Arguments<'_>) -> Computed<Value> {
     let [whole, delimiter] = [0, 1].map(|at| arguments.bytes(at));
-    let mut parts: Vec<Range<usize>> = Vec::new();
-    if delimiter.is_empty() && !whole.is_empty() {
-        parts.extend(boundaries(arguments.value(0)).windows(2).map(|pair| pair[0]..pair[1]));
-    } else {
-        let mut start = 0;
-        while let Some(length) = (start..whole.len()).position(|at| whole[at..].starts_with(delimiter)) {
-            parts.push(start..start + length);
-            start += length + delimiter.len();
+    let text = arguments.value(0).as_str();
+    let mut next = Some(0);
+    let parts = std::iter::from_fn(|| {
+        let start = next.take()?;
+        if delimiter.is_empty() {
+            let end = text.map_or(start + 1, |text| text.ceil_char_boundary(start + 1)).min(whole.len());
+            next = Some(end).filter(|end| *end < whole.len());
+            return Some(start..end);
         }
-        parts.push(start..whole.len());
-    }
-    Ok(match arguments.value(0) {
-        Value::String(text) => strings(parts.into_iter().map(|part| &text[part])),
-        _ => Value::Array(parts.into_iter().map(|part| Value::Bytes(whole[part].to_vec())).collect()),
-    })
+        let end = (start..whole.len()).find(|at| whole[*at..].starts_with(delimiter));
+        next = end.map(|end| end + delimiter.len());
+        Some(start..end.unwrap_or(whole.len()))
+    });
+    arguments.array(parts.map(|part| match text {
+        Some(text) => string(&text[part]),
+        None => Value::Bytes(whole[part].to_vec()),
+    }))
 }
 
 fn split_to_map(arguments: &Arguments<'_>) -> Computed<Value> {
