@@ -78,7 +78,7 @@ impl CallSite {
     }
 
     /// Orders two values as the comparisons of its query do.
-    pub(super) fn compare(&self, left: &Value, right: &Value) -> Ordering {
+    pub(crate) fn compare(&self, left: &Value, right: &Value) -> Ordering {
         (self.order)(left, right)
     }
 

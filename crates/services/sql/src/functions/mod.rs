@@ -38,6 +38,7 @@ pub(crate) use collections::map_of;
 pub(crate) use json::compact;
 pub(crate) use ranks::RankFunction;
 pub(crate) use signature::{Parameter, Resolution};
+pub(crate) use statistics::OrderStatistic;
 pub(crate) use time_pattern::TimePattern;
 pub(crate) use times::now_ms;
 

@@ -46,24 +46,13 @@ const JOINED: Aggregator = Aggregator {
 };
 
 static CONTINUOUS: Aggregator = Aggregator {
-    result: |site, state| {
-        let all = ascending(site, state)?;
-        let position = fraction(site) * all.len().saturating_sub(1) as f64;
-        let [low, high] =
-            [position.floor(), position.ceil()].map(|at| all.get(at as usize).and_then(|it| as_double(it)));
-        let between = |(low, high): (f64, f64)| if low == high { low } else { low + (high - low) * position.fract() };
-        Ok(low.zip(high).map(between).map_or(Value::Null, Value::Float64))
-    },
+    result: |site, state| ascending(site, state).map(|all| continuous(site, all.len(), &|at| all.get(at).copied())),
     needs_order: false,
     ..JOINED
 };
 
 static DISCRETE: Aggregator = Aggregator {
-    result: |site, state| {
-        let all = ascending(site, state)?;
-        let position = (fraction(site) * all.len() as f64).ceil() as usize;
-        Ok(all.get(position.saturating_sub(1)).copied().cloned().unwrap_or_default())
-    },
+    result: |site, state| ascending(site, state).map(|all| discrete(site, all.len(), &|at| all.get(at).copied())),
     needs_order: false,
     ..JOINED
 };
@@ -97,6 +86,41 @@ static SAMPLE_VARIANCE: Aggregator = Aggregator { result: |_, state| Ok(spread(s
 static VARIANCE: Aggregator = Aggregator { result: |_, state| Ok(spread(state, 0.0, |it| it)), ..DEVIATION };
 static POPULATION_DEVIATION: Aggregator =
     Aggregator { result: |_, state| Ok(spread(state, 0.0, f64::sqrt)), ..DEVIATION };
+
+/// Returns the value at a position among those of a group in ascending order.
+type SortedValues<'a, 'v> = &'a dyn Fn(usize) -> Option<&'v Value>;
+
+/// An aggregate that chooses among the sorted values of its group.
+#[derive(Clone, Copy)]
+pub(crate) enum OrderStatistic {
+    /// With the code that returns the result for so many values.
+    Percentile(fn(&CallSite, usize, SortedValues<'_, '_>) -> Value),
+    Mode,
+}
+
+impl CallSite {
+    pub(crate) fn order_statistic(&self) -> Option<OrderStatistic> {
+        let Aggregate(own) = self.function.body else { return None };
+        let all = [
+            (&CONTINUOUS, OrderStatistic::Percentile(continuous)),
+            (&DISCRETE, OrderStatistic::Percentile(discrete)),
+            (&MODE, OrderStatistic::Mode),
+        ];
+        all.into_iter().find(|(aggregator, _)| std::ptr::eq(*aggregator, own)).map(|(_, statistic)| statistic)
+    }
+}
+
+fn continuous(site: &CallSite, count: usize, sorted: SortedValues<'_, '_>) -> Value {
+    let position = fraction(site) * count.saturating_sub(1) as f64;
+    let [low, high] = [position.floor(), position.ceil()].map(|at| sorted(at as usize).and_then(as_double));
+    let between = |(low, high): (f64, f64)| if low == high { low } else { low + (high - low) * position.fract() };
+    low.zip(high).map(between).map_or(Value::Null, Value::Float64)
+}
+
+fn discrete(site: &CallSite, count: usize, sorted: SortedValues<'_, '_>) -> Value {
+    let position = (fraction(site) * count as f64).ceil() as usize;
+    sorted(position.saturating_sub(1)).cloned().unwrap_or_default()
+}
 
 fn by_second(left: &Value, right: &Value) -> std::cmp::Ordering {
     compare(items(left).last().unwrap_or(&Value::Null), items(right).last().unwrap_or(&Value::Null))

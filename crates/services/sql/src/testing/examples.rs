@@ -58,6 +58,26 @@ fn groups_come_in_the_order_of_their_keys_up_to_the_limit() {
 }
 
 #[test]
+fn moving_percentile_and_mode_equal_those_of_the_rows_in_each_frame() {
+    let bench = numbers();
+    let rows = "WITH t AS (SELECT n, NULLIF(n * n % 23 / 2, 3) AS v FROM GENERATE_SERIES(1, 70) AS g(n))";
+    let frames = [
+        ("5 PRECEDING AND 2 FOLLOWING", -5, 2),
+        ("4 PRECEDING AND 3 PRECEDING", -4, -3),
+        ("UNBOUNDED PRECEDING AND CURRENT ROW", -99, 0),
+    ];
+    for call in ["MEDIAN(v)", "PERCENTILE_CONT(v, 0.9)", "PERCENTILE_DISC(v, 0.3)", "MODE(v)"] {
+        for (frame, first, last) in frames {
+            let moving = format!("{rows} SELECT {call} OVER (ORDER BY n ROWS BETWEEN {frame}) FROM t");
+            let each =
+                format!("{rows} SELECT (SELECT {call} FROM t WHERE n - o.n BETWEEN {first} AND {last}) FROM t o");
+
+            assert_eq!(first_column(&bench, &moving), first_column(&bench, &each), "{moving}");
+        }
+    }
+}
+
+#[test]
 fn deepest_statements_fit_the_stack_of_a_thread() {
     let bench = numbers();
     let nested = format!("SELECT {}x{} FROM s WHERE x = 1", "ABS(".repeat(49), ")".repeat(49));

@@ -6,6 +6,7 @@ mod groups;
 mod joins;
 mod ranks;
 mod scans;
+mod sorted_frames;
 mod sorting;
 mod statement;
 

@@ -2,6 +2,7 @@
 
 use super::executor::{Flow, HeldMemory, RowExecutor, RowTaker};
 use super::frames::MovingFrame;
+use super::sorted_frames::{SORTED_ROW_BYTES, SortedFrame};
 use crate::expression::{Expression, Operator};
 use crate::finite::operators::RowOperator;
 use crate::functions::{CallSite, FunctionBody, RankFunction};
@@ -59,15 +60,21 @@ impl RowExecutor<'_> {
     ) -> Flow {
         let arguments = |at| partition.arguments(at);
         let mut frame = MovingFrame::new(self, partition.site, &arguments);
+        let statistic = partition.site.order_statistic();
+        let mut sorted_memory = self.memory();
+        sorted_memory.add(statistic.map_or(0, |_| partition.rows.len() * SORTED_ROW_BYTES))?;
+        let values = || Vec::from_iter((0..partition.rows.len()).map(|at| &partition.arguments(at)[0]));
+        let mut sorted = statistic.map(|statistic| SortedFrame::new(partition.site, statistic, &values()));
         let mut peers = 0..0;
         for (rank, equal) in
             partition.rows.chunk_by(|(_, left), (_, right)| compare_sorted(left, right, orders).is_eq()).enumerate()
         {
             peers = peers.end..peers.end + equal.len();
             for at in peers.clone() {
-                let value = match partition.site.function.body {
-                    FunctionBody::OfRowsInOrder(function) => partition.ranked(function, at, &peers, rank),
-                    _ => frame.result(partition.frame(at, &peers))?,
+                let value = match (partition.site.function.body, &mut sorted) {
+                    (FunctionBody::OfRowsInOrder(function), _) => partition.ranked(function, at, &peers, rank),
+                    (_, Some(sorted)) => sorted.result(partition.frame(at, &peers)),
+                    (_, None) => frame.result(partition.frame(at, &peers))?,
                 };
                 held.add(value.size())?;
                 rows[partition.rows[at].0].push(value);
