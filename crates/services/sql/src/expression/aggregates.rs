@@ -58,7 +58,7 @@ impl Binder<'_> {
 
     /// Binds a call with `DISTINCT`, `ORDER BY` or `FILTER`.
     pub(super) fn aggregate(&mut self, name: &Identifier, clauses: &CallClauses, term: &Term) -> Checked<Expression> {
-        let mut function = SqlFunction::named(name)?;
+        let mut function = self.function(name)?;
         if !matches!(function.body, FunctionBody::Aggregate(_)) {
             return Err(term.span.error(format!("{name} is no aggregate, so it has no DISTINCT, ORDER BY or FILTER")));
         }

@@ -12,9 +12,22 @@ use crate::types::{SqlType, as_double};
 use ottla_connector::Value;
 use std::sync::Arc;
 
+/// The functions that only a `SELECT` that ends has, each with what to do in other queries.
+const FINITE_FUNCTIONS: [(&str, &str); 2] = [
+    ("STDDEV_SAMP", "ksqlDB returns the variance under this name, and STDDEV_SAMPLE returns the standard deviation"),
+    ("GROUPING", "such a query has no ROLLUP"),
+];
+
 impl Binder<'_> {
+    pub(super) fn function(&self, name: &Identifier) -> Checked<&'static SqlFunction> {
+        if let Some((own, remedy)) = FINITE_FUNCTIONS.iter().find(|(own, _)| own.eq_ignore_ascii_case(&name.typed)) {
+            self.finite_only(name.span, own, remedy)?;
+        }
+        SqlFunction::named(name)
+    }
+
     pub(super) fn call(&mut self, name: &Identifier, terms: &[Term], span: Span) -> Checked<Expression> {
-        let function = SqlFunction::named(name)?;
+        let function = self.function(name)?;
         match function.body {
             FunctionBody::Lambdas(usage) => self.with_lambdas(function, usage, terms, span),
             FunctionBody::ByZone => self.zone_conversion(function, terms, span),

@@ -64,14 +64,11 @@ pub static SUBJECTS: [(&str, &[SqlFunction]); 13] = [
     ("URLs", urls::FUNCTIONS),
 ];
 
-/// Functions of ksqlDB and of other databases, each with what to do instead.
-const UNSUPPORTED: [(&str, &str); 2] = [
-    ("STDDEV_SAMP", "ksqlDB returns the variance under this name, and STDDEV_SAMPLE returns the standard deviation"),
-    ("STRFTIME", "use TO_CHAR or FORMAT_TIMESTAMP"),
-];
+/// Functions of other databases, each with what to do instead.
+const UNSUPPORTED: [(&str, &str); 1] = [("STRFTIME", "use TO_CHAR or FORMAT_TIMESTAMP")];
 
 /// The names that PostgreSQL and DuckDB have for functions, each with its name here.
-const SYNONYMS: [(&str, &str); 31] = [
+const SYNONYMS: [(&str, &str); 32] = [
     ("LOWER", "LCASE"),
     ("UPPER", "UCASE"),
     ("LENGTH", "LEN"),
@@ -85,6 +82,7 @@ const SYNONYMS: [(&str, &str); 31] = [
     ("CARDINALITY", "ARRAY_LENGTH"),
     ("ARRAY_CAT", "ARRAY_CONCAT"),
     ("STDDEV", "STDDEV_SAMPLE"),
+    ("STDDEV_SAMP", "STDDEV_SAMPLE"),
     ("VARIANCE", "VAR_SAMP"),
     ("CORR", "CORRELATION"),
     ("EVERY", "BOOL_AND"),

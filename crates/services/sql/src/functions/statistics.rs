@@ -26,6 +26,7 @@ functions! {
     "VAR_POP" "DOUBLE -> DOUBLE" "Returns the variance of a population." "ROUND(VAR_POP(x), 2)" => "0.89", Aggregate(&VARIANCE);
     "STDDEV_POP" "DOUBLE -> DOUBLE" "Returns the standard deviation of a population." "ROUND(STDDEV_POP(x), 2)" => "0.94",
         Aggregate(&POPULATION_DEVIATION);
+    "GROUPING" "ANY... -> INT" "Has a bit for each key that a subtotal leaves out, here of `ROLLUP (x)`." "GROUPING(x)" => "0, 1, 0, 0", Aggregate(&GROUPING);
 }
 
 static ARRAY: Aggregator = Aggregator {
@@ -67,6 +68,14 @@ static MODE: Aggregator = Aggregator {
     ..JOINED
 };
 
+/// No row changes the state. The operator of `ROLLUP` sets that of a subtotal.
+static GROUPING: Aggregator = Aggregator {
+    of_row: |_, _, _| Value::Null,
+    remove: Some(|_, _, _| {}),
+    result: |_, state| Ok(if *state == Value::Null { Value::Int32(0) } else { state.clone() }),
+    ..MIN
+};
+
 static ANY: Aggregator =
     Aggregator { merge: |_, any, other| *any = std::cmp::max_by(std::mem::take(any), other, compare), ..MIN };
 
@@ -99,6 +108,10 @@ pub(crate) enum OrderStatistic {
 }
 
 impl CallSite {
+    pub(crate) fn marks_subtotals(&self) -> bool {
+        matches!(self.function.body, Aggregate(own) if std::ptr::eq(own, &raw const GROUPING))
+    }
+
     pub(crate) fn order_statistic(&self) -> Option<OrderStatistic> {
         let Aggregate(own) = self.function.body else { return None };
         let all = [

@@ -25,10 +25,10 @@ fn first_column(bench: &TestBench, select: &str) -> String {
 fn each_example_has_its_result() {
     let bench = numbers();
     let wrong = |function: &SqlFunction| {
-        let filter = if matches!(function.body, FunctionBody::Aggregate(_) | FunctionBody::OfRowsInOrder(_)) {
-            ""
-        } else {
-            "WHERE x = 1"
+        let filter = match function.body {
+            _ if function.name == "GROUPING" => "GROUP BY ROLLUP (x)",
+            FunctionBody::Aggregate(_) | FunctionBody::OfRowsInOrder(_) => "",
+            _ => "WHERE x = 1",
         };
         let result = first_column(&bench, &format!("SELECT {} FROM s {filter}", function.example));
         let is_right =

@@ -107,6 +107,7 @@ impl FinitePlanner<'_> {
             let mut all = having.iter_mut().chain(values.iter_mut().map(|output| &mut output.value));
             all.try_for_each(|expression| grouping.rewrite(expression))?;
             grouping.aggregates.iter().flat_map(|call| &call.operands).try_for_each(check_single_row)?;
+            check_subtotal_marks(&grouping)?;
             rows = self.step(rows, RowStep::Group(grouping, rollup))?;
         }
         having.iter().try_for_each(check_single_row)?;
@@ -175,6 +176,13 @@ fn check_own_aggregates(expression: &Expression) -> Checked<()> {
     let refusal =
         |call: &Expression| call.span.unsupported("an aggregate of only the outer query's columns within a subquery");
     expression.find(&is_of_outer).map(refusal).map_or(Ok(()), Err)
+}
+
+fn check_subtotal_marks(grouping: &Grouping) -> Checked<()> {
+    let calls = grouping.aggregates.iter().filter(|call| call.site().is_some_and(|site| site.marks_subtotals()));
+    let mut arguments = calls.flat_map(|call| call.operands.iter().zip(1..));
+    let wrong = arguments.find(|(argument, number)| !grouping.keys.contains(argument) || *number >= i32::BITS);
+    wrong.map_or(Ok(()), |(argument, _)| Err(argument.span.error("GROUPING takes at most 31 keys of GROUP BY")))
 }
 
 fn hidden_item(term: &Term, number: usize) -> SelectItem {

@@ -59,6 +59,10 @@ impl RowExecutor<'_> {
             subtotal_keys(&key.values, &levels).try_for_each(|total| add(&key.with_values(total), &arguments))?;
             add(&key, &arguments)
         })?;
+        for (column, call) in columns.iter_mut().zip(&grouping.aggregates).filter(|(it, _)| it.site.marks_subtotals()) {
+            let keys = call.operands.iter().filter_map(|key| grouping.keys.iter().position(|own| own == key));
+            column.mark_subtotals(&Vec::from_iter(keys), &numbers, &levels);
+        }
         self.group_rows(numbers, &mut columns, nulls.len(), take)
     }
 
@@ -144,6 +148,17 @@ impl<'a> AggregateColumn<'a> {
         self.aggregator.add(self.site, state, more);
         held.remove(before.unwrap_or(0));
         held.add(before.map_or(more_bytes * usize::from(item_count(state) > items), |_| state.size()))
+    }
+
+    /// Gives each subtotal the result of `GROUPING` for the keys at some positions.
+    fn mark_subtotals(&mut self, keys: &[usize], numbers: &HashMap<GroupKey, usize>, levels: &[Vec<bool>]) {
+        self.states.resize(numbers.len(), Value::Null);
+        for (key, number) in numbers {
+            let level = levels.first().and_then(|all| key.values.get(all.len())?.as_i64());
+            if let Some(kept) = level.map(|level| &levels[level as usize]) {
+                self.states[*number] = Value::Int32(keys.iter().fold(0, |bits, at| 2 * bits + i32::from(!kept[*at])));
+            }
+        }
     }
 
     fn result(&mut self, group: usize) -> Computed<Value> {
