@@ -4,6 +4,7 @@ use super::{SqlType, decimal, time};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_connector::Value;
 use ottla_java::float;
+use std::fmt::Write;
 
 impl SqlType {
     /// Returns a value of this type as `CAST(… AS STRING)` does. Bytes are Base64.
@@ -39,6 +40,18 @@ impl SqlType {
     /// Returns a value of this type as `TO_JSON_STRING` does: times are texts, and decimals keep all digits.
     pub fn json(&self, value: &Value) -> String {
         self.json_with(value, &|_, _| None)
+    }
+
+    /// Appends [`SqlType::json`] of a value. Integers and plain texts need no memory of their own.
+    pub fn append_json(&self, value: &Value, out: &mut String) {
+        let has_escapes =
+            |text: &str| text.bytes().fold(false, |any, byte| any | matches!(byte, ..b' ' | b'"' | b'\\'));
+        match value {
+            Value::String(text) if !has_escapes(text) => out.extend(["\"", text, "\""]),
+            Value::Int32(number) => _ = write!(out, "{number}"),
+            Value::Int64(number) if !self.counts_ms() => _ = write!(out, "{number}"),
+            other => *out += &self.json(other),
+        }
     }
 
     /// Like [`SqlType::json`]. `embedded` returns the JSON that stands for a text of a type, unless that text is to be quoted.

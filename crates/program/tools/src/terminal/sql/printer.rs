@@ -53,6 +53,8 @@ pub(super) struct ResultPrinter {
 #[derive(Default)]
 struct PrintedResult {
     columns: Vec<ResultColumn>,
+    /// The JSON before the value of each column.
+    openings: Vec<String>,
     /// The lines that are not written yet, as cells of a table or as text.
     cells: Vec<Vec<String>>,
     text: String,
@@ -104,10 +106,12 @@ impl ResultPrinter {
                 result.cells.push(cells);
             }
             ResultStyle::Json => {
-                let member = |(column, value): (&ResultColumn, _)| {
-                    format!("{}:{}", serde_json::Value::from(&*column.name), column.of.json(value))
-                };
-                result.text += &format!("{{{}}}\n", row.map(member).collect::<Vec<_>>().join(","));
+                result.text.push('{');
+                for ((column, value), opening) in row.zip(&result.openings) {
+                    result.text += opening;
+                    column.of.append_json(value, &mut result.text);
+                }
+                result.text += "}\n";
             }
             ResultStyle::Csv => {
                 result.text +=
@@ -203,7 +207,13 @@ impl ResultSink for ResultPrinter {
                 };
                 self.result.text = if is_first { csv::START } else { "" }.to_owned() + &line;
             }
-            ResultStyle::Json | ResultStyle::Silent => {}
+            ResultStyle::Json => {
+                let opening = |(at, name): (usize, &str)| {
+                    format!("{}{}:", if at == 0 { "" } else { "," }, serde_json::Value::from(name))
+                };
+                self.result.openings = names.enumerate().map(opening).collect();
+            }
+            ResultStyle::Silent => {}
         }
         self.result.columns = columns;
     }
