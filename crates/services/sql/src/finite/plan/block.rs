@@ -1,34 +1,17 @@
 //! Plans the clauses from `SELECT` to `HAVING`.
 
-use super::inputs::FromClause;
+use super::bound::{BoundBlock, FromClause};
 use super::ordering::{ResultOrder, output_position};
 use super::planner::FinitePlanner;
 use crate::bare::ResultColumn;
-use crate::error::{Checked, Span, SqlError};
-use crate::expression::{Binder, BindingRules, ColumnScope, Expression, OUTER_COLUMNS, Operator};
+use crate::error::{Checked, SqlError};
+use crate::expression::{Binder, BindingRules, ColumnScope, Expression, OUTER_COLUMNS};
 use crate::finite::operators::{RowOperator, RowStep};
 use crate::plan::{Grouping, OutputColumn, Projector, check_running, check_single_row, group_keys, plan_by};
 use crate::syntax::tree::{Identifier, Select, SelectItem, SourceRows, Term, TermForm};
-use std::ops::Range;
 
 /// The most operators within each other. A run recurses for each one.
 const DEPTH_MAX: usize = 100;
-
-/// A query whose expressions still name the columns of its sources.
-pub(super) struct BoundBlock {
-    pub(super) columns: Vec<ResultColumn>,
-    pub(super) plain_names: Vec<String>,
-    pub(super) from: FromClause,
-    pub(super) filter: Vec<Expression>,
-    pub(super) grouping: Option<Grouping>,
-    /// The positions of the keys of `ROLLUP`.
-    rollup: Range<usize>,
-    pub(super) having: Option<Expression>,
-    /// The keys of the order, and then the outputs.
-    pub(super) values: Vec<OutputColumn>,
-    pub(super) order: ResultOrder,
-    pub(super) span: Span,
-}
 
 impl FinitePlanner<'_> {
     pub(super) fn block(&self, select: &Select, outer: Option<&ColumnScope>) -> Checked<BoundBlock> {
@@ -125,35 +108,6 @@ impl FinitePlanner<'_> {
             return Err(span.error(format!("the query has more than {DEPTH_MAX} operators within each other")));
         }
         Ok(rows)
-    }
-}
-
-impl BoundBlock {
-    pub(super) fn expressions_mut(&mut self) -> impl Iterator<Item = &mut Expression> {
-        let keys = self.grouping.iter_mut().flat_map(|grouping| &mut grouping.keys);
-        let values = self.values.iter_mut().map(|output| &mut output.value);
-        self.from.expressions_mut().chain(&mut self.filter).chain(keys).chain(&mut self.having).chain(values)
-    }
-
-    /// Computes the query apart for each combination of some keys, which become its first outputs.
-    pub(super) fn partition_by(&mut self, keys: Vec<Expression>) -> Checked<()> {
-        if !keys.is_empty() && !self.rollup.is_empty() {
-            return Err(self.span.unsupported("ROLLUP in a subquery that uses the query around it"));
-        }
-        self.grouping.iter_mut().for_each(|grouping| drop(grouping.keys.splice(..0, keys.clone())));
-        for OutputColumn { value, .. } in &mut self.values {
-            value.replace(&mut |part| {
-                let Operator::Over(site, clause) = &part.operator else { return None };
-                let mut clause = clause.clone();
-                clause.partition_keys += keys.len();
-                let (operator, operands) = (Operator::Over(site.clone(), clause), [&keys[..], &part.operands].concat());
-                Some(Expression { operator, operands, of: part.of.clone(), span: part.span })
-            });
-        }
-        self.order.partition_keys = keys.len();
-        let first = self.order.keys.len();
-        self.values.splice(first..first, keys.into_iter().map(|value| OutputColumn { name: String::new(), value }));
-        Ok(())
     }
 }
 

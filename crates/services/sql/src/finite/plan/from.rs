@@ -1,6 +1,6 @@
 //! Plans `FROM`. The row of a join has the values of all sources, one behind the other.
 
-use super::inputs::{FromClause, FromInput, FromJoin};
+use super::bound::{FromClause, FromInput, FromJoin};
 use super::planner::FinitePlanner;
 use crate::bare::ResultColumn;
 use crate::catalog::Relation;

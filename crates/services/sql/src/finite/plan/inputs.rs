@@ -1,5 +1,6 @@
 //! Joins the sources of a query in their written order.
 
+use super::bound::{FromClause, FromInput, FromJoin};
 use super::planner::FinitePlanner;
 use crate::error::Checked;
 use crate::expression::{Expression, Operator};
@@ -7,33 +8,6 @@ use crate::finite::operators::{RowOperator, RowStep};
 use crate::syntax::tree::JoinKind;
 use crate::types::SqlType;
 use ottla_connector::Value;
-
-/// The sources of a query. Its row has their values, one behind the other.
-pub(super) struct FromClause {
-    pub(super) first: RowOperator,
-    pub(super) joins: Vec<FromJoin>,
-}
-
-pub(super) struct FromJoin {
-    pub(super) kind: JoinKind,
-    pub(super) input: FromInput,
-    pub(super) conditions: Vec<Expression>,
-}
-
-pub(super) enum FromInput {
-    Rows(RowOperator),
-    /// The items of an array, which is computed from the sources before it.
-    Unnest(Expression),
-}
-
-impl FromClause {
-    pub(super) fn expressions_mut(&mut self) -> impl Iterator<Item = &mut Expression> {
-        self.joins.iter_mut().flat_map(|FromJoin { input, conditions, .. }| {
-            let array = if let FromInput::Unnest(array) = input { Some(array) } else { None };
-            array.into_iter().chain(conditions)
-        })
-    }
-}
 
 impl FinitePlanner<'_> {
     /// Returns the joined rows that meet the conditions of `WHERE`.

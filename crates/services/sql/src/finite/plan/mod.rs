@@ -1,6 +1,7 @@
 //! Plans a `SELECT` that ends. Apart from looking up its sources, planning is pure.
 
 mod block;
+mod bound;
 mod from;
 mod inputs;
 mod ordering;

@@ -1,7 +1,6 @@
 //! What all queries of a statement share: its sources, the queries of `WITH`, and the subqueries of its expressions.
 
-use super::block::BoundBlock;
-use super::subqueries::WaitingSubquery;
+use super::bound::{BoundBlock, WaitingSubquery};
 use crate::bare::ResultColumn;
 use crate::catalog::Relation;
 use crate::define::Definer;

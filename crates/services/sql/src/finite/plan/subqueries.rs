@@ -6,8 +6,7 @@
 //! ```
 //! Its groups, `OVER`, `DISTINCT` and `LIMIT` then count within each key.
 
-use super::block::BoundBlock;
-use super::inputs::{FromInput, FromJoin};
+use super::bound::{BoundBlock, FromInput, FromJoin, WaitingSubquery};
 use super::ordering::ResultOrder;
 use super::planner::FinitePlanner;
 use crate::error::{Checked, Span};
@@ -23,14 +22,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const SUBQUERIES_MAX: usize = 200;
-
-/// A subquery that lacks only the outer rows. Its second source stands for them.
-pub(super) struct WaitingSubquery {
-    block: BoundBlock,
-    /// For each output that is needed, what its table keeps of it. Each is an expression of that output alone.
-    kept: Vec<Expression>,
-    result: Arc<SubqueryResult>,
-}
 
 impl SubqueryPlanner for FinitePlanner<'_> {
     fn subquery(
