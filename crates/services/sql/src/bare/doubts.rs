@@ -86,14 +86,13 @@ impl RecordDoubts {
     }
 
     /// Returns the relation with wider columns, if the record needs those. The query then has to begin anew.
-    pub(crate) fn check(
+    pub(crate) fn check_value(
         &mut self,
         source: &PlannedSource,
         record: FetchedRecord<'_>,
         checked: &mut CheckedSchemas,
         schemas: &dyn SchemaStore,
     ) -> Checked<Option<Relation>> {
-        self.check_key(source, record);
         let relation = &source.relation;
         let columns = match *record.value {
             Some(json) if relation.is_inferred() => self.check_json(source, json)?,
@@ -157,7 +156,6 @@ impl RecordDoubts {
         self.reported = self.warnings.len();
     }
 
-    /// Is all that a record needs whose value is like one that was checked.
     pub(crate) fn check_key(&mut self, source: &PlannedSource, record: FetchedRecord<'_>) {
         let Some(key) = *record.key else { return };
         let relation = &source.relation;

@@ -3,19 +3,23 @@
 //! A deletion has no such column. As in a stored query, it counts from its record's timestamp on, or from the time of its
 //! partition's next row if that is earlier. So the reader passes a deletion on at once, and it waits here for the first of the two.
 
+use crate::budget::QueryBudget;
 use crate::error::SqlError;
 use crate::formats::CodecError;
 use crate::plan::{PlannedSource, QueryPlan};
-use crate::topology::{RecordReader, Surroundings};
+use crate::topology::SharedReader;
 use ottla_streams::{RawRecord, Record};
-use std::cell::{OnceCell, RefCell};
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Deref;
 use std::sync::Arc;
 
 /// Reads the column that `TIMESTAMP` names, for each topic that has one.
 pub(crate) struct ColumnTimes {
-    readers: Vec<(String, RefCell<RecordReader>)>,
+    plan: Arc<QueryPlan>,
+    /// One for each source.
+    readers: Vec<SharedReader>,
+    budget: Arc<QueryBudget>,
     /// An outage of the registry that has left a record without its place in the order.
     pub(super) outage: OnceCell<SqlError>,
 }
@@ -29,28 +33,34 @@ pub(super) struct DeferredDeletions {
 
 impl ColumnTimes {
     /// Returns None if all sources take their times from their records.
-    pub(super) fn of(plan: &QueryPlan, surroundings: &Surroundings) -> Option<ColumnTimes> {
-        let reader = |source: &PlannedSource| {
-            let time_only =
-                PlannedSource { needs_key: false, ..PlannedSource::of(source.relation.clone(), Vec::new()) };
-            (source.relation.topic.clone(), RefCell::new(surroundings.reader(&time_only)))
-        };
-        let timed = plan.sources.iter().filter(|source| source.relation.time.is_some() && !source.is_present);
-        Some(ColumnTimes { readers: timed.map(reader).collect(), outage: OnceCell::new() })
-            .filter(|times| !times.readers.is_empty())
+    pub(super) fn of(
+        plan: &Arc<QueryPlan>,
+        readers: &[SharedReader],
+        budget: &Arc<QueryBudget>,
+    ) -> Option<ColumnTimes> {
+        let (plan, readers, budget) = (plan.clone(), readers.to_vec(), budget.clone());
+        plan.sources.iter().any(is_timed).then(|| ColumnTimes { plan, readers, budget, outage: OnceCell::new() })
     }
 
     /// Returns None for a deletion. An unreadable record gets the time 0, and fails when it is processed.
     pub(crate) fn time<B: Deref<Target = [u8]>>(&self, record: Record<'_, Option<B>, Option<B>>) -> Option<i64> {
-        let Some((_, reader)) = self.readers.iter().find(|(own, _)| own == record.topic) else {
+        let mut sources = self.plan.sources.iter().zip(&self.readers);
+        let Some((source, reader)) = sources.find(|(it, _)| it.relation.topic == record.topic && is_timed(it)) else {
             return Some(record.timestamp);
         };
-        let read = record.value.is_some().then(|| reader.borrow_mut().read(record))?;
+        if self.budget.admit(source.row_estimate()(Some(record.value.as_deref()?))).is_err() {
+            return Some(0);
+        }
+        let read = reader.lock().read_ahead(record);
         if let Err(outage @ CodecError::Unavailable(_)) = &read {
             self.outage.get_or_init(|| SqlError::new(outage));
         }
-        Some(read.map_or(0, |row| row.timestamp))
+        Some(read.unwrap_or(0))
     }
+}
+
+fn is_timed(source: &PlannedSource) -> bool {
+    source.relation.time.is_some() && !source.is_present
 }
 
 fn bytes_of(deletion: &RawRecord) -> usize {

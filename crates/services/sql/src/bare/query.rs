@@ -7,7 +7,7 @@ use crate::error::{Checked, SqlError};
 use crate::plan::QueryPlan;
 use crate::settings::TOLERANCE;
 use crate::syntax::tree::{RelationKind, Select};
-use crate::topology::{EarlyRows, Execution, SqlRow, Surroundings, bare_topology, record_failure};
+use crate::topology::{EarlyRows, Execution, SharedReader, SqlRow, Surroundings, bare_topology, record_failure};
 use crate::types::{RowKey, row_bytes};
 use ottla_connector::Value;
 use ottla_streams::{Decision, InProcess, ProcessError, RawRecord, Record, TestSettings};
@@ -37,6 +37,8 @@ pub(crate) struct BareQuery {
     pub(crate) plan: Arc<QueryPlan>,
     execution: Execution,
     operators: InProcess,
+    /// One for each source.
+    readers: Vec<SharedReader>,
     produced: Arc<Mutex<ProducedRows>>,
     /// The rows of a result that is a table.
     table: BTreeMap<RowKey, Vec<Value>>,
@@ -81,12 +83,12 @@ impl BareQuery {
             produced.first_skipped.get_or_insert_with(|| record_failure(error));
             if skips { Decision::Skip } else { Decision::Fail }
         });
+        let (topology, readers) =
+            bare_topology(plan.clone(), execution, surroundings, budget.clone(), early_rows.clone(), take)?;
         Ok(BareQuery {
-            operators: InProcess::new(
-                &bare_topology(plan.clone(), execution, surroundings, budget.clone(), early_rows.clone(), take)?,
-                &settings,
-            ),
-            times: ColumnTimes::of(&plan, surroundings).map(Rc::new),
+            operators: InProcess::new(&topology, &settings),
+            times: ColumnTimes::of(&plan, &readers, &budget).map(Rc::new),
+            readers,
             deletions: DeferredDeletions::default(),
             plan,
             execution,
@@ -117,6 +119,17 @@ impl BareQuery {
             Some(grouping) => !grouping.is_final && (has_sessions || plan.having.is_some()),
             None => plan.input_kind == RelationKind::Table,
         }
+    }
+
+    /// Decodes the next record of the source at a position, if that is plain JSON with inferred columns. Returns true only if
+    /// its value is like an earlier one.
+    pub(crate) fn is_usual(&self, at: usize, record: FetchedRecord<'_>) -> bool {
+        let source = &self.plan.sources[at];
+        let mut reader = self.readers[at].lock();
+        source.relation.is_inferred()
+            && self.budget.admit(source.row_estimate()(*record.value)).is_ok()
+            && reader.read_ahead(record).is_ok()
+            && reader.reader.was_usual()
     }
 
     pub(crate) fn process(&mut self, record: FetchedRecord<'_>, out: &mut dyn ResultSink) -> Flow {

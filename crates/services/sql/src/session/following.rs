@@ -162,8 +162,10 @@ impl FollowingQuery<'_> {
     fn process(&mut self, record: FetchedRecord<'_>) -> Flow {
         let at = self.position_of(record);
         let schemas = &*self.session.topics.schemas;
-        while let Some(wider) =
-            self.doubts.check(&self.query.plan.sources[at], record, &mut self.topics[at].checked, schemas)?
+        self.doubts.check_key(&self.query.plan.sources[at], record);
+        while !self.query.is_usual(at, record)
+            && let Some(wider) =
+                self.doubts.check_value(&self.query.plan.sources[at], record, &mut self.topics[at].checked, schemas)?
         {
             self.begin_anew(at, wider)?;
         }

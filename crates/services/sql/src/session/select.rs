@@ -72,7 +72,7 @@ impl SqlSession {
         let (columns, operators): (Vec<_>, _) = if select.emit.is_some() {
             let plan = Arc::new(self.first_following_plan(definer, select, &uses)?);
             let (surroundings, budget) = (self.surroundings(), self.budget());
-            let topology =
+            let (topology, _) =
                 bare_topology(plan.clone(), Execution::Following, &surroundings, budget, Arc::default(), |_, _| {})?;
             (plan.outputs.iter().map(|it| vec![text(&it.name), text(&it.value.of)]).collect(), topology.describe())
         } else {

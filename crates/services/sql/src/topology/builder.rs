@@ -7,7 +7,7 @@ use super::result::ResultEncoder;
 use super::row::SqlRow;
 use super::source::{ColumnMasks, RawPart, RecordReader, SourceRow};
 use super::steps::{Evaluator, RowFlow, RowSink, RowStream, failure, recomputed, step};
-use super::timed::TimedReader;
+use super::timed::{SharedReader, TimedReader};
 use crate::budget::QueryBudget;
 use crate::catalog::Relation;
 use crate::error::{Checked, SqlError};
@@ -58,9 +58,10 @@ pub(crate) struct TaskAdditions {
     pub(crate) derived_topics: Vec<String>,
 }
 
-pub(super) struct QueryBuilder<'a> {
+pub(super) struct QueryBuilder {
     pub(super) streams: StreamsBuilder,
-    surroundings: &'a Surroundings,
+    /// One for each source.
+    readers: Vec<SharedReader>,
     pub(super) evaluator: Evaluator,
     pub(super) execution: Execution,
     pub(super) additions: TaskAdditions,
@@ -102,7 +103,8 @@ pub(crate) fn stored_topology(
     builder.streams.build().map_err(SqlError::new)
 }
 
-/// Returns the topology that passes the key and the row of each result to `take`. A null row deletes that of its key.
+/// Returns the topology that passes the key and the row of each result to `take`, and the reader of each source. A null row
+/// deletes that of its key.
 pub(crate) fn bare_topology(
     plan: Arc<QueryPlan>,
     execution: Execution,
@@ -110,7 +112,7 @@ pub(crate) fn bare_topology(
     budget: Arc<QueryBudget>,
     early_rows: Arc<EarlyRows>,
     take: impl Fn(&SqlRow, &SqlRow) + Send + Sync + 'static,
-) -> Checked<Topology> {
+) -> Checked<(Topology, Vec<SharedReader>)> {
     let builder = QueryBuilder::new(
         plan,
         execution,
@@ -126,17 +128,18 @@ pub(crate) fn bare_topology(
         }
     };
     step(&builder.results(), "show", Box::new(show));
-    builder.streams.build().map_err(SqlError::new)
+    Ok((builder.streams.build().map_err(SqlError::new)?, builder.readers))
 }
 
-impl<'a> QueryBuilder<'a> {
+impl QueryBuilder {
     fn new(
         plan: Arc<QueryPlan>,
         execution: Execution,
-        surroundings: &'a Surroundings,
+        surroundings: &Surroundings,
         budget: Option<Arc<QueryBudget>>,
         additions: TaskAdditions,
-    ) -> QueryBuilder<'a> {
+    ) -> QueryBuilder {
+        let readers = plan.sources.iter().map(|source| TimedReader::shared(surroundings.reader(source))).collect();
         let evaluator = Evaluator {
             plan,
             is_lenient: surroundings.is_lenient,
@@ -144,7 +147,7 @@ impl<'a> QueryBuilder<'a> {
             null_groups: additions.null_groups.clone(),
             budget,
         };
-        QueryBuilder { streams: StreamsBuilder::new(), surroundings, evaluator, execution, additions }
+        QueryBuilder { streams: StreamsBuilder::new(), readers, evaluator, execution, additions }
     }
 
     /// Returns the time that the step behind some joins adds to its grace. An outer join emits a row without a partner only when its
@@ -179,8 +182,7 @@ impl<'a> QueryBuilder<'a> {
 
     fn source(&self, source: &PlannedSource, at: usize) -> RowStream {
         let relation = &source.relation;
-        // Lock order: a leaf. Only the one thread of the query takes it.
-        let reader = Arc::new(Mutex::new(TimedReader::new(self.surroundings.reader(source))));
+        let reader = self.readers[at].clone();
         let records = match relation.time {
             _ if source.is_present => self.streams.raw_stream(&relation.topic, Some(Arc::new(|_| Ok(0)))),
             None => self.streams.raw_stream(&relation.topic, None),

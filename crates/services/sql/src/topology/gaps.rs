@@ -9,7 +9,7 @@ use crate::types::bad;
 use crate::types::time::timestamp_text;
 use ottla_streams::Record;
 
-impl QueryBuilder<'_> {
+impl QueryBuilder {
     /// Checks the rows that join the table at a position.
     pub(super) fn outside_of_gaps(&self, records: RowStream, at: usize) -> RowStream {
         let plan = &self.evaluator.plan;

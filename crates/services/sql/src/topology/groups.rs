@@ -15,7 +15,7 @@ use ottla_streams::{Closes, Data, KTable, Record, SessionWindows, TimeWindows};
 
 const STORE: &str = "groups";
 
-impl QueryBuilder<'_> {
+impl QueryBuilder {
     /// Returns the changes of the result.
     pub(super) fn group(&self, rows: RowFlow) -> RowStream {
         if self.evaluator.plan.input_kind == RelationKind::Table {

@@ -47,7 +47,7 @@ pub(crate) fn history_store(at: usize) -> String {
     format!("join-{at}-history")
 }
 
-impl QueryBuilder<'_> {
+impl QueryBuilder {
     /// Returns how long after their time the rows of the stream can meet the table at a position.
     pub(super) fn join_delay_ms(&self, at: usize) -> i64 {
         let plan = &self.evaluator.plan;

@@ -62,7 +62,7 @@ pub(super) fn duration(ms: i64) -> Duration {
     Duration::from_millis(ms.unsigned_abs())
 }
 
-impl QueryBuilder<'_> {
+impl QueryBuilder {
     /// Joins the rows so far with those of the source at a position.
     pub(super) fn join(&self, at: usize, left: RowFlow, right: RowFlow) -> RowFlow {
         let plan = &self.evaluator.plan;

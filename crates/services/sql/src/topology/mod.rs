@@ -28,3 +28,4 @@ pub(crate) use sink::RecordWriter;
 pub use source::ColumnMasks;
 pub(crate) use source::{RecordReader, SourceRow};
 pub(crate) use steps::record_failure;
+pub(crate) use timed::SharedReader;

@@ -69,10 +69,9 @@ impl RowExecutor<'_> {
             let FetchedRecord { topic, partition, offset, value, .. } = record;
             self.budget.admit(row_bytes_max(*value))?;
             let read = reader.read(record);
-            if reader.was_usual() {
-                self.left_out.borrow_mut().doubts.check_key(&scan.source, record);
-            } else {
-                self.check(&scan.source, record, &mut checked)?;
+            self.left_out.borrow_mut().doubts.check_key(&scan.source, record);
+            if !reader.was_usual() {
+                self.check_value(&scan.source, record, &mut checked)?;
             }
             let flow = match read {
                 Ok(row) => take(row),
@@ -84,8 +83,9 @@ impl RowExecutor<'_> {
     }
 
     /// Ends the run if a record needs wider columns.
-    fn check(&self, source: &PlannedSource, record: FetchedRecord<'_>, checked: &mut CheckedSchemas) -> Flow {
-        let wider = self.left_out.borrow_mut().doubts.check(source, record, checked, &*self.surroundings.schemas)?;
+    fn check_value(&self, source: &PlannedSource, record: FetchedRecord<'_>, checked: &mut CheckedSchemas) -> Flow {
+        let wider =
+            self.left_out.borrow_mut().doubts.check_value(source, record, checked, &*self.surroundings.schemas)?;
         wider.map_or(Ok(()), |wider| Err(EarlyEnd::Widened(wider.into())))
     }
 
@@ -112,14 +112,20 @@ impl RowExecutor<'_> {
     pub(super) fn run_topology(&self, plan: &QueryPlan, select: &Select, take: RowTaker<'_>) -> Flow {
         let mut query = BareQuery::start(plan.clone(), select, self.surroundings, self.skips, self.budget.clone())?;
         let mut results = TopologyResults { executor: self, take, flow: Ok(()) };
+        let mut checked = Vec::from_iter(plan.sources.iter().map(|_| CheckedSchemas::default()));
         let mut flow = Ok(());
         for sources in plan.reading_order() {
             let topics: Vec<&str> = sources.iter().map(|source| source.relation.topic.as_str()).collect();
-            let mut checked = Vec::from_iter(sources.iter().map(|_| CheckedSchemas::default()));
             flow = flow.and_then(|()| {
                 self.read(&topics, &RecordBounds::default(), query.times.clone().as_deref(), &mut |record| {
-                    let mut own = sources.iter().zip(&mut checked).filter(|(it, _)| it.relation.topic == record.topic);
-                    own.try_for_each(|(source, checked)| self.check(source, record, checked))?;
+                    for (at, source) in
+                        plan.sources.iter().enumerate().filter(|(_, it)| it.relation.topic == record.topic)
+                    {
+                        self.left_out.borrow_mut().doubts.check_key(source, record);
+                        if !query.is_usual(at, record) {
+                            self.check_value(source, record, &mut checked[at])?;
+                        }
+                    }
                     _ = query.process(record, &mut results)?;
                     std::mem::replace(&mut results.flow, Ok(()))
                 })

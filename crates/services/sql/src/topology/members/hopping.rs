@@ -60,7 +60,7 @@ impl HoppingShape {
     }
 }
 
-impl QueryBuilder<'_> {
+impl QueryBuilder {
     pub(super) fn marked_with_windows(&self, rows: &RowStream, position: usize, shape: HoppingShape) -> RowStream {
         let name = format!("members-{position}");
         let [size, half, whole] = [1, 2, 4].map(|sizes| duration(shape.size_ms.saturating_mul(sizes)));

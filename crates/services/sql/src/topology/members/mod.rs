@@ -18,7 +18,7 @@ use ottla_connector::Value;
 use ottla_streams::{Data, KTable, Record, TimeWindows};
 use std::time::Duration;
 
-impl QueryBuilder<'_> {
+impl QueryBuilder {
     /// A finite query reads all partitions in one task, whose order would decide which rows are late. So none is.
     pub(super) fn grace(&self) -> Duration {
         let is_endless = self.execution == Execution::Finite;

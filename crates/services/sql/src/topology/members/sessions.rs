@@ -95,7 +95,7 @@ fn take_set(store: &mut MemberStore<'_>, group: &SqlRow, name: &Value) -> Vec<Sq
     keys
 }
 
-impl QueryBuilder<'_> {
+impl QueryBuilder {
     pub(super) fn marked_in_sessions(
         &self,
         rows: &RowStream,
