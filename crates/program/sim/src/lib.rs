@@ -38,7 +38,7 @@ pub use disk::{Crash, Fault, FaultRates, Met, SimDisk};
 pub use limits::SimLimits;
 pub use node::Node;
 pub use random::Random;
-pub use sim::{Outcome, Sim, seeds};
+pub use sim::{Outcome, Sim, repetitions, seeds};
 pub use stall::StallingDisk;
 
 use std::pin::pin;

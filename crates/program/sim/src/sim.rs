@@ -171,11 +171,19 @@ fn add(sum: &mut Met, more: &Met) {
     }
 }
 
-/// Returns `count` seeds, from 0 or from the environment's `OTTLA_SEED_FIRST`. `OTTLA_SEEDS` replaces the count, and
-/// `OTTLA_SEED_FACTOR` multiplies it.
+/// Returns as many seeds as [`repetitions`] says, or the environment's `OTTLA_SEEDS`. They begin at 0 or at `OTTLA_SEED_FIRST`.
 #[must_use]
 pub fn seeds(count: u64) -> std::ops::Range<u64> {
-    let from_env = |name: &str| std::env::var(name).ok()?.parse::<u64>().ok();
     let first = from_env("OTTLA_SEED_FIRST").unwrap_or(0);
-    first..first + from_env("OTTLA_SEEDS").unwrap_or(count) * from_env("OTTLA_SEED_FACTOR").unwrap_or(1)
+    first..first + from_env("OTTLA_SEEDS").unwrap_or_else(|| repetitions(count))
+}
+
+/// Returns a quarter of `count`, rounded up, or `count` times the environment's `OTTLA_SEED_FACTOR`. The gate sets it to 1.
+#[must_use]
+pub fn repetitions(count: u64) -> u64 {
+    from_env("OTTLA_SEED_FACTOR").map_or(count.div_ceil(4), |factor| count * factor)
+}
+
+fn from_env(name: &str) -> Option<u64> {
+    std::env::var(name).ok()?.parse().ok()
 }

@@ -232,7 +232,7 @@ mod tests {
     /// Reads frames from a socket that always fills the buffer. Returns the bytes copied between buffers.
     fn moved(lengths: &[usize]) -> usize {
         let frame = |length: &usize| [&(*length as u32).to_be_bytes()[..], &vec![7; *length]].concat();
-        let stream: Vec<u8> = lengths.iter().flat_map(frame).collect();
+        let stream = Vec::from_iter(lengths.iter().map(frame)).concat();
         let (mut read, mut taken, mut moved) = (0, 0, 0);
         let mut inbox = Inbox::default();
         while taken < lengths.len() {

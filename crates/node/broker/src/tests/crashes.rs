@@ -120,5 +120,5 @@ fn what_the_controller_answered_outlives_every_crash() {
         made += outcome.answer.0;
         assert!(outcome.answer.1 > 0, "seed {seed}: no start was as quick as its crash");
     }
-    assert!(made > 30, "only {made} topics were made: the crashes leave no time");
+    assert!(made > 5 * seeds(6).count(), "only {made} topics were made: the crashes leave no time");
 }

@@ -58,7 +58,7 @@ const SASL: &str = "SASL_PLAINTEXT";
 const LOGIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"node\" \
                      password=\"secret\" user_node=\"secret\";";
 /// Crashes of one run.
-const ROUNDS: usize = 4;
+const ROUNDS: u64 = 4;
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Topics acknowledged to a client, with their ids.
@@ -189,7 +189,7 @@ async fn shown(sim: &Sim, client: &Node, broker: &str) -> BTreeMap<String, Uuid>
     topics.into_iter().filter_map(|topic| Some((topic.name?.into_owned(), topic.topic_id))).collect()
 }
 
-async fn story(sim: Sim) -> usize {
+async fn story(sim: Sim, rounds: u64) -> usize {
     let nodes = NAMES.map(|name| sim.node(name));
     for (node, id) in nodes.iter().zip(1..) {
         format_disk(node, id);
@@ -200,7 +200,7 @@ async fn story(sim: Sim) -> usize {
         client.spawn("admin", create(sim.clone(), client.clone(), answered.clone(), own));
     }
     let mut random = sim.random("crashes");
-    for _ in 0..ROUNDS {
+    for _ in 0..rounds {
         sim.sleep(Duration::from_millis(4_000 + random.below(4_000))).await;
         let at = random.index(nodes.len());
         nodes[at].crash(if random.coin() { Crash::Power } else { Crash::Process });
@@ -225,12 +225,13 @@ async fn story(sim: Sim) -> usize {
 #[test]
 fn topics_that_any_broker_has_answered_outlive_the_controllers() {
     for seed in seeds(2) {
-        let made = Sim::run(seed, story).answer;
+        let made = Sim::run(seed, async |sim| story(sim, ROUNDS).await).answer;
         assert!(made > 100, "seed {seed}: only {made} topics were made");
     }
 }
 
 #[test]
 fn equal_seeds_give_equal_histories_of_three_nodes() {
-    assert_eq!(Sim::run(1, story), Sim::run(1, story));
+    let history = || Sim::run(1, async |sim| story(sim, ottla_sim::repetitions(ROUNDS).min(ROUNDS)).await);
+    assert_eq!(history(), history());
 }

@@ -99,15 +99,14 @@ const MUST_MEET: [&str; 16] = [
     "clean stop",
 ];
 
-/// Runs the seeds that the environment names. By default it runs a third of `count`, and then up to `count` until it has
-/// met all faults of `must_meet`.
+/// Runs a third of the seeds. If they are at least `count`, as in the gate, it goes on until it has met all faults of `must_meet`.
 fn run_suite(world: World, count: u64, must_meet: &[&str]) {
     let mut met = Met::new();
     let suite = seeds(count);
     let is_whole = suite.end - suite.start >= count;
     let enough = seeds(count.div_ceil(3)).end;
     for seed in suite {
-        if seed >= enough && must_meet.iter().all(|what| met.contains_key(what)) {
+        if seed >= enough && (!is_whole || must_meet.iter().all(|what| met.contains_key(what))) {
             break;
         }
         let outcome = world(seed);

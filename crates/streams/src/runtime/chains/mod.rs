@@ -8,6 +8,7 @@ mod model;
 use super::time::TimeBug;
 use cluster::SimulatedCluster;
 use model::{ChainScenario, ChainStep};
+use ottla_sim::seeds;
 
 const SEEDS: u64 = 160;
 
@@ -41,14 +42,13 @@ fn difference(seed: u64) -> Option<String> {
 
 #[test]
 fn chains_give_the_rows_of_the_model() {
-    let seeds = std::env::var("OTTLA_SEEDS").map_or(SEEDS, |count| count.parse().unwrap());
-    assert_eq!((0..seeds).find_map(difference), None);
+    assert_eq!(seeds(SEEDS).find_map(difference), None);
 }
 
 #[test]
 fn table_has_the_rows_of_each_time_outside_of_its_gaps() {
     let (mut right_beside_gaps, mut wrong_in_gaps) = (0, 0);
-    for seed in 0..SEEDS {
+    for seed in seeds(SEEDS) {
         let mut dice = SeededDice(seed);
         let mut scenario = ChainScenario::draw(&mut dice);
         scenario.steps =

@@ -385,9 +385,9 @@ fn play(seed: u64, voting: Voting) -> Met {
     outcome.answer
 }
 
-fn play_all(seeds: u64, voting: Voting) -> Met {
+fn play_all(seeds: std::ops::Range<u64>, voting: Voting) -> Met {
     let mut all = Met::default();
-    for seed in ottla_sim::seeds(seeds) {
+    for seed in seeds {
         let met = play(seed, voting);
         all.leaders += met.leaders;
         all.acknowledged += met.acknowledged;
@@ -400,14 +400,18 @@ fn play_all(seeds: u64, voting: Voting) -> Met {
 
 #[test]
 fn quorum_loses_nothing_and_goes_on_whatever_happens_to_its_nodes() {
-    let all = play_all(40, Voting::Static);
-    assert!(all.leaders > 80 && all.acknowledged > 400 && all.snapshots > 10, "{all:?}");
+    let seeds = ottla_sim::seeds(40);
+    let runs = seeds.clone().count();
+    let all = play_all(seeds, Voting::Static);
+    assert!(all.leaders > 2 * runs && all.acknowledged > 10 * runs && all.snapshots > runs / 4, "{all:?}");
 }
 
 #[test]
 fn quorum_loses_nothing_while_its_voters_change() {
-    let all = play_all(20, Voting::Dynamic);
-    assert!(all.leaders > 40 && all.acknowledged > 200 && all.voters_changed > 40, "{all:?}");
+    let seeds = ottla_sim::seeds(20);
+    let runs = seeds.clone().count();
+    let all = play_all(seeds, Voting::Dynamic);
+    assert!(all.leaders > 2 * runs && all.acknowledged > 10 * runs && all.voters_changed > 2 * runs, "{all:?}");
 }
 
 /// Kills the process that leads; how long it takes until another one does.

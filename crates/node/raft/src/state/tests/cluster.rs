@@ -461,6 +461,7 @@ fn play(seed: u64, bug: Bug) -> Result<(usize, usize), String> {
 #[test]
 fn no_seed_breaks_safety_and_most_commit_something() {
     let (mut committed, mut fetched) = (0, 0);
+    let runs = ottla_sim::seeds(150).count();
     for seed in ottla_sim::seeds(150) {
         match play(seed, Bug::None) {
             Ok((records, snapshots)) => {
@@ -470,7 +471,10 @@ fn no_seed_breaks_safety_and_most_commit_something() {
             Err(breach) => panic!("seed {seed}: {breach}"),
         }
     }
-    assert!(committed > 100 && fetched > 10, "{committed} of 150 seeds committed, {fetched} snapshots were fetched");
+    assert!(
+        committed > runs * 2 / 3 && fetched > runs / 15,
+        "{committed} of {runs} seeds committed, {fetched} snapshots were fetched"
+    );
 }
 
 #[test]
