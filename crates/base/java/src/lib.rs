@@ -7,3 +7,4 @@ pub mod float;
 pub mod hash;
 pub mod pattern;
 pub mod re2;
+pub mod zone;

@@ -11,7 +11,7 @@ const SHIFT_HOURS_MAX: i64 = 3;
 
 /// Days, weeks or months in a time zone. Each window begins at local midnight, so a day has 23 or 25 hours when the clocks change.
 ///
-/// The rules of the zone come from the system (`/usr/share/zoneinfo` or `TZDIR`). All instances need the same rules.
+/// The rules of the zone come from the system (`/usr/share/zoneinfo` or `TZDIR`), or else from a built-in copy. All instances need the same rules.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CalendarWindows {
     unit: Unit,
@@ -27,16 +27,16 @@ enum Unit {
     Month,
 }
 
-/// The system has no time zone of a name.
+/// No time zone has this name.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("time zone {0:?} is unknown: use a name such as Europe/Zurich, and install the system's time zones (tzdata)")]
+#[error("time zone {0:?} is unknown: use a name such as Europe/Zurich")]
 pub struct UnknownZone(String);
 
 impl CalendarWindows {
     /// Returns a window for each day in a zone such as `Europe/Zurich`.
     ///
     /// # Errors
-    /// The system has no such zone.
+    /// There is no such zone.
     pub fn days(zone: &str) -> Result<CalendarWindows, UnknownZone> {
         CalendarWindows::new(Unit::Day, zone)
     }
@@ -44,7 +44,7 @@ impl CalendarWindows {
     /// Returns a window for each week from Monday to Sunday.
     ///
     /// # Errors
-    /// The system has no such zone.
+    /// There is no such zone.
     pub fn weeks(zone: &str) -> Result<CalendarWindows, UnknownZone> {
         CalendarWindows::new(Unit::Week, zone)
     }
@@ -52,13 +52,13 @@ impl CalendarWindows {
     /// Returns a window for each month.
     ///
     /// # Errors
-    /// The system has no such zone.
+    /// There is no such zone.
     pub fn months(zone: &str) -> Result<CalendarWindows, UnknownZone> {
         CalendarWindows::new(Unit::Month, zone)
     }
 
     fn new(unit: Unit, name: &str) -> Result<CalendarWindows, UnknownZone> {
-        let zone = TimeZone::get(name).map_err(|_| UnknownZone(name.to_owned()))?;
+        let zone = ottla_java::zone::named(name).ok_or_else(|| UnknownZone(name.to_owned()))?;
         Ok(CalendarWindows { unit, zone: Box::leak(Box::new(zone)), grace_ms: 0 })
     }
 

@@ -47,7 +47,7 @@ enum Choice<'a> {
 impl Build for TimezoneConverter {
     fn build(self, _: Side) -> Result<Transform, Invalid> {
         let unknown =
-            || Invalid::value(ZONE, &self.zone, "Use a name of /usr/share/zoneinfo, or an offset such as +05:30");
+            || Invalid::value(ZONE, &self.zone, "Use a name such as Europe/Berlin, or an offset such as +05:30");
         let zone = Zone::named(&self.zone).ok_or_else(unknown)?;
         let is_including = !self.included.is_empty();
         if is_including && !self.excluded.is_empty() {

@@ -15,7 +15,7 @@ pub(super) struct Zone(TimeZone);
 
 impl Zone {
     pub(super) fn named(name: &str) -> Option<Zone> {
-        if name.starts_with(['+', '-']) { offset(name).map(TimeZone::fixed) } else { TimeZone::get(name).ok() }
+        if name.starts_with(['+', '-']) { offset(name).map(TimeZone::fixed) } else { ottla_java::zone::named(name) }
             .map(Zone)
     }
 

@@ -30,8 +30,8 @@ pub(crate) fn time_zone(setting: &str, name: &str) -> Done<TimeZone> {
         Offset::from_seconds(sign * seconds).ok().map(TimeZone::fixed)
     };
     let unknown =
-        || Fault::Stuck(format!("{setting}={name} is no time zone. Use a name of /usr/share/zoneinfo, or +05:30"));
-    fixed().or_else(|| TimeZone::get(name).ok()).ok_or_else(unknown)
+        || Fault::Stuck(format!("{setting}={name} is no time zone. Use a name such as Europe/Berlin, or +05:30"));
+    fixed().or_else(|| ottla_java::zone::named(name)).ok_or_else(unknown)
 }
 
 /// Returns what the clocks of a zone show at an instant, or None outside of the years -9999 to 9999.

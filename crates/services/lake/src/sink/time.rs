@@ -24,12 +24,13 @@ enum Piece {
 /// Returns the zone of the setting `timezone`.
 pub(super) fn zone(name: &str) -> Done<TimeZone> {
     let fixed = || Some(TimeZone::fixed(jiff::fmt::strtime::parse("%:z", name).ok()?.offset()?));
-    let zone =
-        if matches!(name, "" | "UTC") { Some(TimeZone::UTC) } else { fixed().or_else(|| TimeZone::get(name).ok()) };
+    let zone = if matches!(name, "" | "UTC") {
+        Some(TimeZone::UTC)
+    } else {
+        fixed().or_else(|| ottla_java::zone::named(name))
+    };
     zone.ok_or_else(|| {
-        Fault::Stuck(format!(
-            "timezone is {name}, which /usr/share/zoneinfo lacks; use a name such as Europe/Berlin, or +01:00"
-        ))
+        Fault::Stuck(format!("timezone is {name}, which is no time zone; use a name such as Europe/Berlin, or +01:00"))
     })
 }
 

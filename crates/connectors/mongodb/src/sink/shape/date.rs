@@ -146,7 +146,8 @@ impl Parsed<'_> {
         let length =
             self.rest.bytes().take_while(|byte| byte.is_ascii_alphanumeric() || b"/_+-".contains(byte)).count();
         let (name, rest) = self.rest.split_at(length);
-        self.zone = Some(if matches!(name, "Z" | "UTC" | "GMT") { TimeZone::UTC } else { TimeZone::get(name).ok()? });
+        self.zone =
+            Some(if matches!(name, "Z" | "UTC" | "GMT") { TimeZone::UTC } else { ottla_java::zone::named(name)? });
         self.rest = rest;
         Some(())
     }

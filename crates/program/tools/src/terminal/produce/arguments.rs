@@ -77,7 +77,7 @@ pub struct Arguments {
     #[arg(long, value_name = "PATTERN")]
     pub(super) date_format: Option<String>,
     /// CSV: the zone of timestamps that have none, such as UTC or Europe/Paris.
-    #[arg(long, value_name = "ZONE", value_parser = TimeZone::get)]
+    #[arg(long, value_name = "ZONE", value_parser = |name: &str| ottla_java::zone::named(name).ok_or("use a name such as Europe/Paris"))]
     pub(super) time_zone: Option<TimeZone>,
     /// CSV: columns that stay text without a schema, even if they have only numbers.
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
