@@ -22,6 +22,10 @@ use std::sync::Arc;
 
 /// The largest record that is decompressed.
 const RECORD_BYTES_MAX: usize = 16 << 20;
+/// Decompressed bytes after which a [`Batch`] takes no further batch of the log.
+const INFLATED_BYTES: usize = 64 << 10;
+/// The most bytes that one request for several ranges fetches. While a response arrives, its buffer takes twice its size.
+const RESPONSE_BYTES_MAX: i32 = 2 << 20;
 
 /// What [`Client::read_range`] reads.
 #[derive(Clone, Debug)]
@@ -48,6 +52,14 @@ pub struct RangeRecords {
     damage: Option<BatchError>,
 }
 
+/// The ranges that go into one fetch.
+struct RangeRequest {
+    leader: BrokerId,
+    /// The sum of their `bytes_max`.
+    bytes: i32,
+    indexes: Vec<usize>,
+}
+
 impl Client {
     /// Fetches records of a partition once, from the start of a range on. It does not wait for new records.
     /// Dropping the future has no effect.
@@ -70,10 +82,10 @@ impl Client {
         }
     }
 
-    /// Fetches records of many partitions with one request to each leader, and returns a result for each range.
+    /// Fetches records of many partitions in one round trip to each leader, and returns a result for each range.
     ///
-    /// A result is None if the leader has refused or has sent no whole batch. A leader exceeds `bytes_max` only for the first
-    /// range that has records. Nothing is retried: [`Client::read_range`] does that for one range, and names the cause.
+    /// A result is None if the leader has refused or has sent no whole batch. Only the first range is sure to get a batch
+    /// above its `bytes_max`. Nothing is retried: [`Client::read_range`] does that for one range, and names the cause.
     pub async fn read_ranges(&self, ranges: &[(TopicPartition, ReadRange)]) -> Vec<Option<RangeRecords>> {
         let cluster = self.cluster();
         let deadline = cluster.deadline();
@@ -81,20 +93,27 @@ impl Client {
         let mut names: Vec<&str> = ranges.iter().map(|(place, _)| place.topic.as_str()).collect();
         names.dedup();
         let Ok(image) = cluster.topics(&names, deadline).await else { return results };
-        let mut by_leader: BTreeMap<(BrokerId, bool), Vec<usize>> = BTreeMap::new();
+        let mut by_leader: BTreeMap<(BrokerId, bool), Vec<RangeRequest>> = BTreeMap::new();
         let mut seen = BTreeSet::new();
         // A fetch names a partition only once.
         for (index, (place, range)) in ranges.iter().enumerate().filter(|(_, (place, _))| seen.insert(place)) {
-            if let Some((leader, _)) = image.leader(&place.topic, place.partition) {
-                by_leader.entry((leader, range.is_committed)).or_default().push(index);
+            let Some((leader, _)) = image.leader(&place.topic, place.partition) else { continue };
+            let requests = by_leader.entry((leader, range.is_committed)).or_default();
+            match requests.last_mut().filter(|last| last.bytes.saturating_add(range.bytes_max) <= RESPONSE_BYTES_MAX) {
+                Some(last) => {
+                    last.bytes += range.bytes_max;
+                    last.indexes.push(index);
+                }
+                None => requests.push(RangeRequest { leader, bytes: range.bytes_max, indexes: vec![index] }),
             }
         }
-        let fetches = pipelined(by_leader.iter().map(|((leader, _), indexes)| async move {
+        let requests = Vec::from_iter(by_leader.into_values().flatten());
+        let fetches = pipelined(requests.iter().map(|RangeRequest { leader, indexes, .. }| async move {
             let led: Vec<_> = indexes.iter().map(|index| (&ranges[*index].0, &ranges[*index].1)).collect();
             let reply = self.fetch_range(&Route::Broker(*leader), &request(&led), deadline).await.ok()?;
             RangeRecords::of_each(&reply, &led)
         }));
-        for (indexes, fetched) in by_leader.values().zip(fetches.await) {
+        for (RangeRequest { indexes, .. }, fetched) in requests.iter().zip(fetches.await) {
             indexes.iter().zip(fetched.unwrap_or_default()).for_each(|(index, records)| results[*index] = records);
         }
         results
@@ -185,7 +204,7 @@ impl Iterator for RangeRecords {
     fn next(&mut self) -> Option<Self::Item> {
         let opened = match std::mem::take(&mut self.parts) {
             parts if parts.is_empty() => Err((self.reached, self.damage.take()?)),
-            parts => Batch::open(self.place.clone(), parts, usize::MAX, usize::MAX, RECORD_BYTES_MAX),
+            parts => Batch::open(self.place.clone(), parts, usize::MAX, INFLATED_BYTES, RECORD_BYTES_MAX),
         };
         Some(match opened {
             Ok((batch, left)) => {

@@ -3,72 +3,143 @@
 use crate::spans::is_remote;
 use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::{Client, RequestError, TopicPartition};
+use ottla_host::tasks::TaskHandle;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::oneshot;
 
 /// The most bytes that are requested before the reader needs them.
-pub(crate) const AHEAD_BYTES_MAX: usize = 8 << 20;
+const AHEAD_BYTES_MAX: usize = 8 << 20;
+/// The size to which the fetches of a partition with large batches grow.
+const GROWN_BYTES_MAX: i32 = 4 << 20;
 /// The longest wait for records from tiered storage, and the pause between two fetches of them.
 const DOWNLOAD_MAX: Duration = Duration::from_secs(10);
 const DOWNLOAD_PAUSE: Duration = Duration::from_millis(20);
 
-/// The ranges of one topic that were fetched ahead, by partition.
+/// Ranges in the order in which a reader will need them.
+pub(crate) type Upcoming = Vec<(TopicPartition, ReadRange)>;
+
+/// The ranges that were fetched before a reader needs them, at most one of each partition.
 pub(crate) struct ReadAhead<'a> {
     client: &'a Client,
-    topic: &'a str,
-    /// The first offset of each range, with its records. A range that has brought none is fetched again by itself.
-    fetched: BTreeMap<i32, (i64, Option<RangeRecords>)>,
+    /// The bound on the bytes in `fetched` and `running` together. The range that the reader waits for may exceed it.
+    bytes_max: usize,
+    /// The first offset of each range, with its records.
+    fetched: BTreeMap<TopicPartition, (i64, RangeRecords)>,
+    /// The least bytes of a fetch, for the partitions that have sent no batch within less.
+    grown_bytes: BTreeMap<TopicPartition, i32>,
+    running: Option<RunningFetch>,
+}
+
+/// A fetch that is under way while the reader works. It ends when this is dropped.
+struct RunningFetch {
+    ranges: Arc<Upcoming>,
+    results: oneshot::Receiver<Vec<Option<RangeRecords>>>,
+    task: Arc<dyn TaskHandle>,
 }
 
 impl<'a> ReadAhead<'a> {
-    pub(crate) fn new(client: &'a Client, topic: &'a str) -> ReadAhead<'a> {
-        ReadAhead { client, topic, fetched: BTreeMap::new() }
+    pub(crate) fn new(client: &'a Client) -> ReadAhead<'a> {
+        let grown_bytes = BTreeMap::new();
+        ReadAhead { client, bytes_max: AHEAD_BYTES_MAX, fetched: BTreeMap::new(), grown_bytes, running: None }
+    }
+
+    /// Lets the next fetches take at most so many bytes together with those that wait for the reader.
+    pub(crate) fn limit(&mut self, bytes: usize) {
+        self.bytes_max = bytes.min(AHEAD_BYTES_MAX);
+    }
+
+    /// Like [`ReadAhead::take`], but a range without records is fetched again by itself, which names the cause.
+    pub(crate) async fn fetch(
+        &mut self,
+        place: &TopicPartition,
+        range: &ReadRange,
+        upcoming: impl FnOnce() -> Upcoming,
+    ) -> Result<RangeRecords, RequestError> {
+        match self.take(place, range, upcoming).await {
+            Some(records) => Ok(records),
+            None => Box::pin(fetch_range(self.client, place, range)).await,
+        }
     }
 
     /// Returns the records of a range. If that takes a request, it also fetches as many of the `upcoming` ranges as fit.
-    pub(crate) async fn fetch(
+    pub(crate) async fn take(
         &mut self,
-        partition: i32,
-        range: ReadRange,
-        upcoming: &(dyn Fn() -> Vec<(i32, ReadRange)> + Sync),
-    ) -> Result<RangeRecords, RequestError> {
-        let place = TopicPartition::new(self.topic, partition);
-        let records = match self.fetched.remove(&partition).filter(|(start, _)| *start == range.offsets.start) {
-            Some((_, records)) => records,
-            None => self.fetch_together(vec![(place.clone(), range.clone())], upcoming()).await,
-        };
-        match records {
-            Some(records) => Ok(records),
-            None => Box::pin(fetch_range(self.client, &place, &range)).await,
+        place: &TopicPartition,
+        range: &ReadRange,
+        upcoming: impl FnOnce() -> Upcoming,
+    ) -> Option<RangeRecords> {
+        let start = range.offsets.start;
+        if !self.has(place, start) || self.running.as_ref().is_some_and(|running| !running.results.is_empty()) {
+            self.collect().await;
+        }
+        if !self.has(place, start) {
+            self.fetched.remove(place);
+            let others = upcoming().into_iter().filter(|(other, _)| other != place);
+            self.start([(place.clone(), range.clone())].into_iter().chain(others));
+            self.collect().await;
+        }
+        self.fetched.remove(place).map(|(_, records)| records)
+    }
+
+    /// Begins to fetch as many of the `upcoming` ranges as fit, once half of the room is free.
+    pub(crate) fn prefetch(&mut self, upcoming: impl FnOnce() -> Upcoming) {
+        if self.running.is_none() && self.bytes() <= self.bytes_max / 2 {
+            self.start(upcoming());
         }
     }
 
-    /// Returns the records of the one range in `ranges`, or None if no other range can go with it.
-    async fn fetch_together(
-        &mut self,
-        mut ranges: Vec<(TopicPartition, ReadRange)>,
-        upcoming: Vec<(i32, ReadRange)>,
-    ) -> Option<RangeRecords> {
-        let mut bytes: usize = self.fetched.values().flat_map(|(_, records)| records).map(|it| it.bytes).sum();
-        for (partition, range) in upcoming {
-            if partition == ranges[0].0.partition || self.fetched.contains_key(&partition) {
-                continue;
-            }
+    fn has(&self, place: &TopicPartition, start: i64) -> bool {
+        self.fetched.get(place).is_some_and(|(first, _)| *first == start)
+    }
+
+    fn bytes(&self) -> usize {
+        self.fetched.values().map(|(_, records)| records.bytes).sum()
+    }
+
+    /// Begins a fetch of the first range that is missing, and of as many further ones as fit.
+    fn start(&mut self, wanted: impl IntoIterator<Item = (TopicPartition, ReadRange)>) {
+        let mut bytes = self.bytes();
+        let mut ranges = Vec::new();
+        for (place, mut range) in wanted.into_iter().filter(|(place, _)| !self.fetched.contains_key(place)) {
+            range.bytes_max = range.bytes_max.max(self.grown_bytes.get(&place).copied().unwrap_or(0));
             bytes += usize::try_from(range.bytes_max).unwrap_or(0);
-            if bytes > AHEAD_BYTES_MAX {
+            if bytes > self.bytes_max && !ranges.is_empty() {
                 break;
             }
-            ranges.push((TopicPartition::new(self.topic, partition), range));
+            ranges.push((place, range));
         }
-        if ranges.len() == 1 {
-            return None;
+        self.running = (!ranges.is_empty()).then(|| RunningFetch::start(self.client.clone(), Arc::new(ranges)));
+    }
+
+    /// Waits for the fetch that is under way.
+    async fn collect(&mut self) {
+        let Some(mut running) = self.running.take() else { return };
+        let results = (&mut running.results).await.unwrap_or_default();
+        for ((place, range), records) in running.ranges.iter().zip(results) {
+            if let Some(records) = records {
+                self.fetched.insert(place.clone(), (range.offsets.start, records));
+            } else {
+                self.grown_bytes.insert(place.clone(), range.bytes_max.saturating_mul(2).min(GROWN_BYTES_MAX));
+            }
         }
-        let mut results = Box::pin(self.client.read_ranges(&ranges)).await.into_iter();
-        let first = results.next().flatten();
-        for ((place, range), records) in ranges.into_iter().skip(1).zip(results) {
-            self.fetched.insert(place.partition, (range.offsets.start, records));
-        }
-        first
+    }
+}
+
+impl RunningFetch {
+    fn start(client: Client, ranges: Arc<Upcoming>) -> RunningFetch {
+        let (sender, results) = oneshot::channel();
+        let tasks = client.host().tasks.clone();
+        let wanted = ranges.clone();
+        let fetch = async move { drop(sender.send(client.read_ranges(&wanted).await)) };
+        RunningFetch { ranges, results, task: tasks.spawn("fetch ahead", Box::pin(fetch)) }
+    }
+}
+
+impl Drop for RunningFetch {
+    fn drop(&mut self) {
+        self.task.abort();
     }
 }
 

@@ -6,9 +6,9 @@ use super::query::Query;
 use super::run::Searches;
 use crate::ahead::ReadAhead;
 use crate::display::{Decoder, RawRecord, correct};
-use ottla_client::Client;
 use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::data::Part;
+use ottla_client::{Client, TopicPartition};
 use std::sync::Arc;
 
 /// The most records that are read at once, and the most memory that they hold.
@@ -54,13 +54,14 @@ impl Searches {
     ) -> Result<Vec<Original>, SearchError> {
         let (offsets, matcher) = (Arc::new(offsets(wanted)?), self.matcher(query)?);
         let (mut originals, mut bytes_left): (Vec<Original>, _) = (Vec::new(), BYTES_MAX);
-        let mut ahead = ReadAhead::new(client, &query.topic);
+        let mut ahead = ReadAhead::new(client);
+        let place = |partition| TopicPartition::new(&query.topic, partition);
         let from =
             |offset, bytes_max| ReadRange { offsets: offset..i64::MAX, bytes_max, is_committed: query.is_committed };
         while let Some(&(partition, offset)) = offsets.get(originals.len()) {
             let partitions = || offsets[originals.len()..].chunk_by(|one, next| one.0 == next.0);
-            let upcoming = || partitions().map(|own| (own[0].0, from(own[0].1, AHEAD_BYTES))).collect();
-            let fetched = ahead.fetch(partition, from(offset, FETCH_BYTES), &upcoming).await?;
+            let upcoming = || partitions().map(|own| (place(own[0].0), from(own[0].1, AHEAD_BYTES))).collect();
+            let fetched = ahead.fetch(&place(partition), &from(offset, FETCH_BYTES), upcoming).await?;
             let (offsets, done, correction) = (offsets.clone(), originals.len(), correction.clone());
             let work = move |decoder: &Decoder<'_>| {
                 copies(decoder, fetched.clone(), &offsets[done..], correction.as_ref(), bytes_left)

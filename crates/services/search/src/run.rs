@@ -11,7 +11,7 @@ use crate::ahead::ReadAhead;
 use crate::display::{Decoder, Hit, Mask, Masks};
 use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::data::Part;
-use ottla_client::{Batch, Client, RequestError, Topic};
+use ottla_client::{Batch, Client, RequestError, Topic, TopicPartition};
 use ottla_host::reserves::MemoryUse;
 use ottla_host::{BoxFuture, CollectTree};
 use ottla_host::{Host, Monotonic};
@@ -249,19 +249,19 @@ impl Turn<'_> {
         if query.is_narrowed() {
             plan.expect_few_hits();
         }
-        let mut ahead = ReadAhead::new(client, &query.topic);
-        let range = |window: &Window| ReadRange {
-            offsets: window.offsets.clone(),
-            bytes_max: window.bytes_max,
-            is_committed: query.is_committed,
+        let mut ahead = ReadAhead::new(client);
+        let range_of = |window: &Window| {
+            let Window { partition, offsets, bytes_max, .. } = window.clone();
+            let range = ReadRange { offsets, bytes_max, is_committed: query.is_committed };
+            (TopicPartition::new(&query.topic, partition), range)
         };
         while let Some(window) = plan.next_window() {
             let now = self.searches.host.clock.monotonic();
             if now >= deadline + OVERTIME || now >= deadline && plan.has_seen_all_partitions() {
                 break;
             }
-            let upcoming = || plan.upcoming_windows().iter().map(|window| (window.partition, range(window))).collect();
-            match ahead.fetch(window.partition, range(&window), &upcoming).await {
+            let (place, range) = range_of(&window);
+            match ahead.fetch(&place, &range, || plan.upcoming_windows().iter().map(range_of).collect()).await {
                 Ok(fetched) => {
                     let (searched, remark) = Box::pin(self.search(&search.matcher, &window, fetched)).await;
                     found.add_remarks(remark);

@@ -2,9 +2,8 @@
 //!
 //! A partition has one batch open, and at most one fetch ahead of it. So its records come once and in order.
 
-use super::prefetch::Prefetch;
 use crate::Cursor;
-use crate::ahead::{AHEAD_BYTES_MAX, fetch_range};
+use crate::ahead::{ReadAhead, Upcoming, fetch_range};
 use ottla_client::admin::LogOffsets;
 use ottla_client::consume::{RangeRecords, ReadRange, Records};
 use ottla_client::{At, Batch, Client, Record, RequestError, TopicPartition, Wait};
@@ -65,7 +64,7 @@ pub struct Merge<'c> {
     ready: BinaryHeap<Reverse<Turn>>,
     /// The other partitions that have offsets left.
     waiting: VecDeque<usize>,
-    prefetch: Option<Prefetch>,
+    ahead: ReadAhead<'c>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,10 +78,6 @@ struct Partition {
     /// The offsets that were not fetched yet.
     left: Range<i64>,
     fetched: Option<RangeRecords>,
-    /// The records from the start of `left` on, which were fetched before they were needed.
-    ahead: Option<RangeRecords>,
-    /// The least bytes of a fetch. A leader sends a larger batch only for the first partition of a request.
-    fetch_bytes_min: usize,
     open: Option<OpenBatch>,
     /// The memory that the records of `open` lie in, after decompression.
     open_bytes: usize,
@@ -111,8 +106,6 @@ impl<'c> Merge<'c> {
                     place: TopicPartition::new(*topic, *number),
                     left: range.clone(),
                     fetched: None,
-                    ahead: None,
-                    fetch_bytes_min: FETCH_BYTES_MIN,
                     open: None,
                     open_bytes: 0,
                 }
@@ -126,7 +119,7 @@ impl<'c> Merge<'c> {
             waiting,
             partitions,
             ready: BinaryHeap::new(),
-            prefetch: None,
+            ahead: ReadAhead::new(client),
         }
     }
 
@@ -189,77 +182,25 @@ impl<'c> Merge<'c> {
 
     /// Gets the next records of a partition, and begins the next fetch for all that have room.
     fn fetch(&mut self, at: usize) -> Result<Option<Step<'static>>, RequestError> {
-        let is_needed = self.partitions[at].ahead.is_none();
-        self.collect(|prefetch| prefetch.has_arrived() || (is_needed && prefetch.indexes.contains(&at)));
-        if self.partitions[at].ahead.is_none() {
-            self.collect(|_| true);
-            self.request(at, self.urgent_bytes());
-            self.collect(|_| true);
-        }
-        let bytes_max = self.urgent_bytes();
+        let held_bytes = self.held_bytes();
+        let fetcher = self.fetcher;
+        // The fetches ahead get the memory that the open batches leave, but enough to serve many partitions at once.
+        self.ahead.limit(HELD_BYTES_MAX.saturating_sub(held_bytes).max(ROUND_BYTES / 2));
+        // A fetch that the reader waits for is larger, but shrinks before the held bytes would disturb the order.
+        let urgent_bytes = (HELD_BYTES_MAX / 2).saturating_sub(held_bytes) / 4;
+        let partition = &self.partitions[at];
+        let range = partition.range(fetcher, urgent_bytes.max(share_bytes(&self.partitions)));
+        let taken = self.ahead.take(&partition.place, &range, || upcoming(&self.partitions, at, fetcher)).wait();
         let partition = &mut self.partitions[at];
-        let step = match partition.ahead.take() {
+        let step = match taken {
             Some(fetched) => {
                 partition.receive(fetched);
                 None
             }
-            None => partition.fetch(self.fetcher, bytes_max)?,
+            None => partition.fetch(fetcher, &range)?,
         };
-        if self.prefetch.is_none() && self.ahead_bytes() <= self.ahead_bytes_max() / 2 {
-            self.request((at + 1) % self.partitions.len(), 0);
-        }
+        self.ahead.prefetch(|| upcoming(&self.partitions, at, fetcher));
         Ok(step)
-    }
-
-    fn ahead_bytes(&self) -> usize {
-        self.partitions.iter().filter_map(|partition| Some(partition.ahead.as_ref()?.bytes)).sum()
-    }
-
-    /// What is ahead gets the memory that the open batches leave, but enough to fetch for many partitions at once.
-    fn ahead_bytes_max(&self) -> usize {
-        HELD_BYTES_MAX.saturating_sub(self.held_bytes()).clamp(ROUND_BYTES / 2, AHEAD_BYTES_MAX)
-    }
-
-    /// Returns the part of a round for each partition that has offsets left.
-    fn share_bytes(&self) -> usize {
-        ROUND_BYTES / self.partitions.iter().filter(|partition| !partition.left.is_empty()).count().max(1)
-    }
-
-    /// Returns the size of a fetch that the reader waits for. It shrinks before the held bytes would disturb the order.
-    fn urgent_bytes(&self) -> usize {
-        (HELD_BYTES_MAX / 2).saturating_sub(self.held_bytes()) / 4
-    }
-
-    /// Begins a fetch for the partitions from `first` on, as far as they fit. The first gets `first_bytes` or more.
-    fn request(&mut self, first: usize, first_bytes: usize) {
-        let share = self.share_bytes();
-        let mut room = self.ahead_bytes_max().saturating_sub(self.ahead_bytes());
-        let mut wanted = Vec::new();
-        for at in (first..self.partitions.len()).chain(0..first) {
-            let partition = &self.partitions[at];
-            if partition.left.is_empty() || partition.ahead.is_some() {
-                continue;
-            }
-            let bytes = share.max(partition.fetch_bytes_min).max(if at == first { first_bytes } else { 0 });
-            if bytes > room && !wanted.is_empty() {
-                break;
-            }
-            room = room.saturating_sub(bytes);
-            wanted.push((at, (partition.place.clone(), partition.range(self.fetcher, bytes))));
-        }
-        self.prefetch = (!wanted.is_empty()).then(|| Prefetch::start(self.fetcher.client, wanted));
-    }
-
-    /// Waits for the fetch that is under way if it `is_due`, and gives each partition its records.
-    fn collect(&mut self, is_due: impl FnOnce(&mut Prefetch) -> bool) {
-        let share = self.share_bytes();
-        for (at, records) in self.prefetch.take_if(is_due).into_iter().flat_map(Prefetch::finish) {
-            let partition = &mut self.partitions[at];
-            if records.is_none() {
-                partition.fetch_bytes_min = ROUND_BYTES.min(partition.fetch_bytes_min.max(share) * 2);
-            }
-            partition.ahead = records;
-        }
     }
 
     /// Hands out records until a batch is used up.
@@ -282,6 +223,20 @@ impl<'c> Merge<'c> {
         }
         ControlFlow::Continue(())
     }
+}
+
+/// Returns the part of a round for each partition that has offsets left.
+fn share_bytes(partitions: &[Partition]) -> usize {
+    let count = partitions.iter().filter(|partition| !partition.left.is_empty()).count();
+    (ROUND_BYTES / count.max(1)).max(FETCH_BYTES_MIN)
+}
+
+/// Returns the next range of each partition, beginning behind the index `last`.
+fn upcoming(partitions: &[Partition], last: usize, fetcher: Fetcher<'_>) -> Upcoming {
+    let bytes = share_bytes(partitions);
+    let (before, behind) = partitions.split_at(last + 1);
+    let unfinished = behind.iter().chain(before).filter(|partition| !partition.left.is_empty());
+    unfinished.map(|partition| (partition.place.clone(), partition.range(fetcher, bytes))).collect()
 }
 
 impl Partition {
@@ -344,13 +299,12 @@ impl Partition {
     }
 
     /// Fetches this partition by itself, and finds out why it has no records.
-    fn fetch(&mut self, fetcher: Fetcher<'_>, bytes_max: usize) -> Result<Option<Step<'static>>, RequestError> {
+    fn fetch(&mut self, fetcher: Fetcher<'_>, range: &ReadRange) -> Result<Option<Step<'static>>, RequestError> {
         let client = fetcher.client;
-        let range = self.range(fetcher, bytes_max.max(FETCH_BYTES_MIN));
         let host = client.host();
         let deadline = host.clock.monotonic() + EMPTY_FETCHES_FOR;
         while host.clock.monotonic() < deadline {
-            match fetch_range(client, &self.place, &range).wait() {
+            match fetch_range(client, &self.place, range).wait() {
                 Ok(fetched) if fetched.reached > self.left.start || fetched.clone().next().is_some() => {
                     self.receive(fetched);
                     return Ok(None);

@@ -1,7 +1,6 @@
 //! Reads the records of several partitions in the order of their times, without a group. All calls block their thread.
 
 mod merge;
-mod prefetch;
 mod tail;
 
 pub use merge::{Merge, Step};
