@@ -42,7 +42,7 @@ pub use data::{DataError, Decode, Encode, Encoded, Place};
 pub use follow::{Following, Replay, TableError};
 pub use group::{Assignor, Closing, Committed, GroupMember, Partitions};
 pub use partition::{TopicPartition, by_topic};
-pub use pipeline::{PIPELINED_MAX, pipelined};
+pub use pipeline::{PIPELINED_MAX, pipelined, try_pipelined};
 pub use produce::{
     Delivery, NewRecord, Producer, ProducerConfig, ProducerStatistics, Receipt, SendError, partition_of_key,
 };

@@ -1,6 +1,7 @@
 //! Many calls that wait for their responses at the same time.
 
-use futures_util::stream::{self, StreamExt};
+use futures_util::stream::{self, Buffered, Iter, StreamExt, TryStreamExt};
+use std::vec::IntoIter;
 
 /// The most calls of [`pipelined`] that are in flight. A connection takes ten times as many requests.
 pub const PIPELINED_MAX: usize = 100;
@@ -17,7 +18,19 @@ pub const PIPELINED_MAX: usize = 100;
 /// # }
 /// ```
 pub fn pipelined<F: Future, I: IntoIterator<Item = F>>(calls: I) -> impl Future<Output = Vec<F::Output>> + use<F, I> {
-    stream::iter(Vec::from_iter(calls)).buffered(PIPELINED_MAX).collect()
+    window(calls).collect()
+}
+
+/// Like [`pipelined`], but it ends with the first failure, so a server that hangs costs one timeout. The calls behind that
+/// failure are dropped, and some of them may have had their effect.
+pub fn try_pipelined<T, E, F: Future<Output = Result<T, E>>, I: IntoIterator<Item = F>>(
+    calls: I,
+) -> impl Future<Output = Result<Vec<T>, E>> + use<T, E, F, I> {
+    window(calls).try_collect()
+}
+
+fn window<F: Future, I: IntoIterator<Item = F>>(calls: I) -> Buffered<Iter<IntoIter<F>>> {
+    stream::iter(Vec::from_iter(calls)).buffered(PIPELINED_MAX)
 }
 
 #[cfg(test)]

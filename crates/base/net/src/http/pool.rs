@@ -15,7 +15,7 @@ use std::time::Duration;
 /// An older connection gets no further request. So new addresses and certificates take effect, and no firewall forgets it.
 const AGE_MAX: Duration = Duration::from_secs(30);
 /// The most connections that wait for a request.
-const IDLE_MAX: usize = 64;
+const IDLE_MAX: usize = 100;
 
 /// The connections that wait for a request. Lock order: a leaf.
 #[derive(Default)]

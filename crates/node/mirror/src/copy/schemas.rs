@@ -3,6 +3,7 @@
 use crate::plan::schemas;
 use crate::registry::{self, Registry, Schemas, Version};
 use crate::status::Trouble;
+use ottla_client::try_pipelined;
 use std::collections::BTreeSet;
 
 /// Fills a registry, once or again and again.
@@ -31,11 +32,12 @@ impl Importer {
         let is_verified = |it: &Version| self.verified.contains(&(it.subject.clone(), it.version));
         let changes = schemas::changes(&wanted.versions, &ours.versions, is_verified);
         let refused = self.import(target, changes.import).await?;
-        for version in changes.delete {
-            // The version here may be another schema, which has to stay. The comparison names a refused deletion.
-            if refused.iter().all(|other| other.version != version) {
-                drop(target.soft_delete(version).await?);
-            }
+        // The version here may be another schema, which has to stay. The comparison names a refused deletion.
+        let mut deleted = changes.delete;
+        deleted.retain(|version| refused.iter().all(|other| other.version != *version));
+        deleted.reverse();
+        for step in schemas::steps(deleted).into_iter().rev() {
+            try_pipelined(step.into_iter().map(|version| target.soft_delete(version))).await?;
         }
         let mut troubles = changes.conflicts;
         for Refused { version, text } in refused {
@@ -43,7 +45,7 @@ impl Importer {
             let cause = format!("Version {number} of subject {subject} with the id {id} is refused here: {text}.");
             troubles.push(Trouble::new(cause, schemas::remedy(version, &ours.versions)));
         }
-        copy_configs(target, wanted, ours).await?;
+        try_pipelined(wanted.scopes().into_iter().map(|scope| copy_config(target, wanted, ours, scope))).await?;
         Ok(troubles)
     }
 
@@ -51,12 +53,16 @@ impl Importer {
     async fn import<'a>(&mut self, target: &Registry, mut left: Vec<&'a Version>) -> Result<Vec<Refused<'a>>, Trouble> {
         loop {
             let mut refused = Vec::new();
-            for &version in &left {
-                match target.import(version).await? {
-                    Ok(_) => drop(self.verified.insert((version.subject.clone(), version.version))),
-                    Err(refusal) => refused.push(Refused { version, text: refusal.text }),
+            for step in schemas::steps(left.clone()) {
+                let results = try_pipelined(step.iter().map(|version| target.import(version))).await?;
+                for (version, result) in step.into_iter().zip(results) {
+                    match result {
+                        Ok(_) => drop(self.verified.insert((version.subject.clone(), version.version))),
+                        Err(refusal) => refused.push(Refused { version, text: refusal.text }),
+                    }
                 }
             }
+            refused.sort_by_key(|refused| refused.version.id);
             if refused.is_empty() || refused.len() == left.len() {
                 return Ok(refused);
             }
@@ -66,15 +72,12 @@ impl Importer {
 }
 
 /// Sends each setting alone, so that one which is refused keeps no other out. The comparison names it.
-async fn copy_configs(target: &Registry, wanted: &Schemas, ours: &Schemas) -> Result<(), Trouble> {
-    for scope in wanted.scopes() {
-        if !scope.is_empty() && !wanted.configs.contains_key(scope) && ours.configs.contains_key(scope) {
-            drop(target.delete_config(scope).await?);
-            continue;
-        }
-        for (name, value) in schemas::config_changes(wanted, ours, scope) {
-            drop(target.set_config(scope, &name, &value).await?);
-        }
+async fn copy_config(target: &Registry, wanted: &Schemas, ours: &Schemas, scope: &str) -> Result<(), Trouble> {
+    if !scope.is_empty() && !wanted.configs.contains_key(scope) && ours.configs.contains_key(scope) {
+        return target.delete_config(scope).await.map(drop);
+    }
+    for (name, value) in schemas::config_changes(wanted, ours, scope) {
+        drop(target.set_config(scope, &name, &value).await?);
     }
     Ok(())
 }

@@ -59,6 +59,24 @@ pub(crate) fn changes<'a>(
     changes
 }
 
+/// Groups versions, which come by ascending id, into steps. A version is in a later step than the earlier versions of its
+/// subject and of the subjects that it references, so the versions of one step can be sent at the same time.
+pub(crate) fn steps<'a>(versions: impl IntoIterator<Item = &'a Version>) -> Vec<Vec<&'a Version>> {
+    let mut steps: Vec<Vec<&Version>> = Vec::new();
+    // A reference may leave its context out, so subjects count by their last part.
+    let name = |subject: &'a str| subject.rsplit(':').next().unwrap_or(subject);
+    let mut next_steps: BTreeMap<&str, usize> = BTreeMap::new();
+    for version in versions {
+        let references = version.references.iter().filter_map(Value::as_array).flatten();
+        let subjects = references.filter_map(|reference| reference["subject"].as_str()).chain([&*version.subject]);
+        let step = subjects.filter_map(|subject| next_steps.get(name(subject)).copied()).max().unwrap_or(0);
+        next_steps.insert(name(&version.subject), step + 1);
+        steps.resize_with(steps.len().max(step + 1), Vec::new);
+        steps[step].push(version);
+    }
+    steps
+}
+
 /// Returns a version whose import leaves a gap behind the ids of a context. Records that were copied may have ids which
 /// the source gave out after the last copy of its schemas, and no other schema may get those.
 pub(crate) fn gap(ours: &[Version], scope: &str) -> Version {
@@ -127,6 +145,16 @@ mod tests {
     #[test]
     fn missing_versions_are_imported_by_id_and_deleted_ones_are_deleted_again() {
         assert_eq!(plan("1:9:a 2:7:b- 3:8:c- 4:5:d-", "3:8:c 4:5:d-"), "[7, 9] [8, 7] 0");
+    }
+
+    #[test]
+    fn version_waits_only_for_its_own_subject_and_its_references() {
+        let mut all = versions("1:1:a 2:2:b 1:3:c 1:4:d");
+        all[2].subject = "other".into();
+        all[3].subject = "user".into();
+        all[3].references = Some(serde_json::json!([{ "subject": ":.:s", "version": 2 }]));
+        let ids = |step: &Vec<&Version>| Vec::from_iter(step.iter().map(|version| version.id));
+        assert_eq!(Vec::from_iter(steps(&all).iter().map(ids)), [vec![1, 3], vec![2], vec![4]]);
     }
 
     #[test]

@@ -7,7 +7,7 @@
 use super::facts::{Config, Schemas, Version};
 use super::rest::{Registry, scoped};
 use crate::status::Trouble;
-use futures_util::stream::{self, StreamExt, TryStreamExt};
+use ottla_client::try_pipelined;
 use ottla_net::http::escape;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -17,8 +17,6 @@ use std::collections::{BTreeMap, BTreeSet};
 const PAGE: usize = 1_000;
 /// The most entries of a list.
 const ENTRIES_MAX: usize = 1_000_000;
-/// The number of subjects that are read at the same time, each on a connection that stays open.
-const AT_ONCE: usize = 64;
 
 /// Returns the content of a registry.
 ///
@@ -27,19 +25,12 @@ const AT_ONCE: usize = 64;
 pub async fn read(registry: &Registry) -> Result<Schemas, Trouble> {
     let mut schemas = Schemas { versions: versions(registry).await?, ..Schemas::default() };
     let scopes: Vec<String> = schemas.scopes().into_iter().map(str::to_owned).collect();
-    let configs = side_by_side(scopes.iter().map(|scope| config(registry, scope)).collect()).await?;
+    let configs = try_pipelined(scopes.iter().map(|scope| config(registry, scope))).await?;
     schemas.configs.extend(scopes.iter().cloned().zip(configs).filter(|(_, config)| !config.is_empty()));
-    let modes = side_by_side(scopes.iter().map(|scope| registry.mode(scope)).collect()).await?;
+    let modes = try_pipelined(scopes.iter().map(|scope| registry.mode(scope))).await?;
     let read_only = scopes.into_iter().zip(modes).filter(|(_, mode)| mode.starts_with("READONLY"));
     schemas.read_only.extend(read_only.map(|(scope, _)| scope));
     Ok(schemas)
-}
-
-/// Returns the results in the order of the calls. It ends with the first failure, so a registry that hangs costs one timeout.
-fn side_by_side<T, F: Future<Output = Result<T, Trouble>>>(
-    calls: Vec<F>,
-) -> impl Future<Output = Result<Vec<T>, Trouble>> {
-    stream::iter(calls).buffered(AT_ONCE).try_collect()
 }
 
 /// Returns whether a registry lists exactly the live versions of `known`. That takes a few requests, and [`read`] some for
@@ -60,8 +51,7 @@ pub(crate) async fn versions(registry: &Registry) -> Result<Vec<Version>, Troubl
     let subjects = of_all_contexts(registry, "/subjects?deleted=true", String::clone).await?;
     let subjects = subjects.ok_or_else(|| registry.trouble(&"it does not serve GET /subjects"))?;
     let listed = live_versions(registry).await?.unwrap_or_default();
-    let versions =
-        side_by_side(subjects.keys().map(|subject| of_subject(registry, subject, &listed)).collect()).await?;
+    let versions = try_pipelined(subjects.keys().map(|subject| of_subject(registry, subject, &listed))).await?;
     Ok(versions.into_iter().flatten().collect())
 }
 

@@ -13,17 +13,17 @@ use crate::replication::works::Works;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use held::Next;
-use ottla_client::Connection;
+use ottla_client::{Connection, try_pipelined};
 use ottla_host::Monotonic;
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{self, FetchResponse, PartitionData};
-use ottla_mirror::partition::{Failure, Fetched, Follower, Parting, SourceLog, Step};
+use ottla_mirror::partition::{Failure, Fetched, Follower, Parting, Step};
 use ottla_mirror::source::trouble_asking;
 use ottla_mirror::status::Trouble;
 use ottla_replica::fetch::{Event, Fetcher as Session, PartitionId, Position, Request, SessionError, common_end};
-use ottla_wire::ids::{BrokerId, Offset, PartitionIndex};
+use ottla_wire::ids::{BrokerId, PartitionIndex};
 use ottla_wire::{ApiVersion, ErrorCode, Records, Uuid};
-use requests::{Named, known_end, refused, unreachable};
+use requests::{Named, known_end, refused, source_log, unreachable};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -183,7 +183,7 @@ impl Link {
 
     /// Asks the source where its log parts from each of ours.
     async fn align(&mut self, connection: &Connection) -> Result<(), Trouble> {
-        let mut ends = requests::epoch_ends(&self.around, connection, &self.aligning).await?;
+        let mut ends = requests::epoch_ends(&self.around, connection, &Vec::from_iter(&self.aligning)).await?;
         for mut held in std::mem::take(&mut self.aligning) {
             let partition = &held.copy.partition;
             let end = match known_end(ends.remove(&(partition.topic().to_string(), partition.index().0))) {
@@ -237,21 +237,25 @@ impl Link {
     async fn probe(&mut self, connection: &Connection) -> Result<(), Trouble> {
         let version = self.version(connection);
         let silent = self.fetching.iter().filter_map(|(id, held)| Some((*id, held.decide(Follower::silent_at)??)));
-        for (id, from) in silent.take(PROBES_MAX).collect::<Vec<_>>() {
-            let Some(held) = self.fetching.get(&id) else { continue };
-            let reply = requests::call(&self.around, connection, &requests::probe(held, from), Some(version)).await?;
-            let response = reply.body().map_err(|error| unreachable(&error))?;
-            let Some(data) = response.responses.first().and_then(|topic| topic.partitions.first()) else { continue };
-            let is_served = data.error_code == 0 && data.preferred_read_replica < 0 && response.throttle_time_ms == 0;
-            if is_served
-                && data.records.is_none_or(|records| records.bytes().is_empty())
-                && let ends = requests::epoch_ends(&self.around, connection, std::slice::from_ref(held)).await?
-                && let Ok(last) = known_end(ends.into_values().next()).map(|end| end.map(|it| (it.epoch, it.end)))
-                && let Some(filler) =
-                    held.decide(|follower, log| follower.filler(log, Offset(data.high_watermark), last))
+        let silent = Vec::from_iter(silent.take(PROBES_MAX));
+        let probes = silent
+            .iter()
+            .map(|(id, from)| requests::probe(&self.around, connection, &self.fetching[id], *from, version));
+        let results = try_pipelined(probes).await?;
+        let empty = Vec::from_iter(silent.into_iter().zip(results).filter_map(|((id, _), data)| Some((id, data?))));
+        let asked = Vec::from_iter(empty.iter().map(|(id, _)| &self.fetching[id]));
+        let mut ends = requests::epoch_ends(&self.around, connection, &asked).await?;
+        for (id, source) in empty {
+            let held = &self.fetching[&id];
+            let end = ends.remove(&(held.copy.partition.topic().to_string(), id.index.0));
+            if let Ok(last) = known_end(end).map(|end| end.map(|it| (it.epoch, it.end)))
+                && let Some(filler) = held.decide(|follower, log| follower.filler(log, source.watermark, last))
                 && let Some(held) = self.take_out(id)
             {
-                self.answer_one(held, data, filler.into(), true);
+                let batches = Bytes::from(filler);
+                let fetched = Fetched { source, batches: &batches, is_first: true };
+                let step = held.decide(|follower, log| follower.fetched(self.now(), log, &fetched));
+                self.begin(held, step, batches);
             }
         }
         self.probed_at = self.now();
@@ -324,11 +328,6 @@ impl Link {
     }
 
     fn answer_one(&mut self, held: Held, data: &PartitionData<'_>, batches: Bytes, is_first: bool) {
-        let source = SourceLog {
-            start: Offset(data.log_start_offset),
-            stable: Offset(data.last_stable_offset),
-            watermark: Offset(data.high_watermark),
-        };
         let step = match ErrorCode::from_code(data.error_code) {
             // The next alignment finds out where the logs part.
             ErrorCode::NONE if data.diverging_epoch.epoch >= 0 => None,
@@ -336,7 +335,7 @@ impl Link {
                 return held.give_up(&refused(ErrorCode::OFFSET_NOT_AVAILABLE));
             }
             ErrorCode::NONE => {
-                let fetched = Fetched { source, batches: &batches, is_first };
+                let fetched = Fetched { source: source_log(data), batches: &batches, is_first };
                 held.decide(|follower, log| follower.fetched(self.now(), log, &fetched))
             }
             ErrorCode::OFFSET_OUT_OF_RANGE => return self.out_of_range.push(held),

@@ -5,12 +5,13 @@ use ottla_client::{Connection, Reply};
 use ottla_log::epochs::EpochEnd;
 use ottla_messages::api::ApiKey;
 use ottla_messages::api::Request;
-use ottla_messages::fetch::{self, FetchPartition, FetchRequest, FetchTopic, ForgottenTopic};
+use ottla_messages::fetch::{self, FetchPartition, FetchRequest, FetchTopic, ForgottenTopic, PartitionData};
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use ottla_messages::metadata::MetadataRequest;
 use ottla_messages::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
+use ottla_mirror::partition::SourceLog;
 use ottla_mirror::status::Trouble;
 use ottla_replica::fetch::Request as Wanted;
 use ottla_wire::ids::{LeaderEpoch, Offset};
@@ -82,7 +83,7 @@ fn result<T>(code: i16, value: T) -> Result<T, ErrorCode> {
 pub(super) async fn epoch_ends(
     around: &Around,
     connection: &Connection,
-    asked: &[Held],
+    asked: &[&Held],
 ) -> Result<Results<EpochEnd>, Trouble> {
     let mut topics: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     for held in asked {
@@ -141,8 +142,32 @@ pub(super) async fn starts(
     Ok(starts)
 }
 
-/// Builds a fetch of the first batches of one partition, outside of the session.
-pub(super) fn probe(held: &Held, from: Offset) -> FetchRequest<'_> {
+/// Returns the source's offsets in a response.
+pub(super) fn source_log(data: &PartitionData<'_>) -> SourceLog {
+    SourceLog {
+        start: Offset(data.log_start_offset),
+        stable: Offset(data.last_stable_offset),
+        watermark: Offset(data.high_watermark),
+    }
+}
+
+/// Fetches the first batches of one partition, outside of the session. Returns the source's offsets if it has no batch.
+pub(super) async fn probe(
+    around: &Around,
+    connection: &Connection,
+    held: &Held,
+    from: Offset,
+    version: ApiVersion,
+) -> Result<Option<SourceLog>, Trouble> {
+    let reply = call(around, connection, &probe_request(held, from), Some(version)).await?;
+    let response = reply.body().map_err(|error| unreachable(&error))?;
+    let Some(data) = response.responses.first().and_then(|topic| topic.partitions.first()) else { return Ok(None) };
+    let is_served = data.error_code == 0 && data.preferred_read_replica < 0 && response.throttle_time_ms == 0;
+    let is_empty = data.high_watermark >= 0 && data.records.is_none_or(|records| records.bytes().is_empty());
+    Ok((is_served && is_empty).then(|| source_log(data)))
+}
+
+fn probe_request(held: &Held, from: Offset) -> FetchRequest<'_> {
     let partitions = vec![FetchPartition {
         partition: held.copy.partition.index().0,
         current_leader_epoch: held.route.epoch.0,
