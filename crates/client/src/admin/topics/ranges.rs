@@ -6,11 +6,16 @@ use crate::cluster::RequestError;
 use crate::consume::{ConsumeError, Consumer, Event, Record, Start, StartError};
 use crate::group::Partitions;
 use crate::partition::TopicPartition;
+use ottla_host::CollectTree;
+use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 use std::time::Duration;
 
 /// The wait of a fetch at the end of a log, behind which the next fetch queues.
 const FETCH_WAIT_MS: u64 = 10;
+
+/// A range of offsets in each of some partitions.
+pub(crate) type PartitionRanges = BTreeMap<TopicPartition, Range<i64>>;
 
 /// Reads ranges of partitions, with the records of aborted transactions.
 pub struct RangeReader {
@@ -59,7 +64,7 @@ impl RangeReader {
     /// # Errors
     /// The leader refuses or does not answer.
     pub async fn offset(&mut self, place: &TopicPartition, at: At) -> Result<Option<i64>, RequestError> {
-        self.find(place, LogOffsets::of([place.clone()], at)).await
+        Ok(self.offsets(LogOffsets::of([place.clone()], at)).await?.remove(place))
     }
 
     /// Returns the offset of the first open transaction, or the end.
@@ -67,7 +72,7 @@ impl RangeReader {
     /// # Errors
     /// As for [`offset`](RangeReader::offset).
     pub async fn stable_end(&mut self, place: &TopicPartition) -> Result<i64, RequestError> {
-        Ok(self.find(place, LogOffsets::of([place.clone()], At::Latest).committed()).await?.unwrap_or(0))
+        Ok(self.offsets(LogOffsets::of([place.clone()], At::Latest).committed()).await?.remove(place).unwrap_or(0))
     }
 
     /// Returns the offsets that a partition holds.
@@ -75,12 +80,24 @@ impl RangeReader {
     /// # Errors
     /// As for [`offset`](RangeReader::offset).
     pub async fn extent(&mut self, place: &TopicPartition) -> Result<Range<i64>, RequestError> {
-        Ok(self.offset(place, At::Earliest).await?.unwrap_or(0)..self.offset(place, At::Latest).await?.unwrap_or(0))
+        Ok(self.extents(&Partitions::from([place.clone()])).await?.remove(place).unwrap_or_default())
     }
 
-    async fn find(&mut self, place: &TopicPartition, offsets: LogOffsets) -> Result<Option<i64>, RequestError> {
-        let found = self.admin.describe(offsets).await?.remove(place).transpose()?;
-        Ok(found.flatten().map(|found| found.offset))
+    /// Returns the offsets that each partition holds.
+    pub(crate) async fn extents(&mut self, places: &Partitions) -> Result<PartitionRanges, RequestError> {
+        let starts = self.offsets(LogOffsets::of(places.iter().cloned(), At::Earliest)).await?;
+        let ends = self.offsets(LogOffsets::of(places.iter().cloned(), At::Latest)).await?;
+        let of = |offsets: &BTreeMap<TopicPartition, i64>, place| offsets.get(place).copied().unwrap_or(0);
+        Ok(places.iter().map(|place| (place.clone(), of(&starts, place)..of(&ends, place))).collect_tree())
+    }
+
+    /// Returns the offsets of those partitions that have one.
+    pub(crate) async fn offsets(&mut self, wanted: LogOffsets) -> Result<BTreeMap<TopicPartition, i64>, RequestError> {
+        let mut offsets = BTreeMap::new();
+        for (place, found) in self.admin.describe(wanted).await? {
+            offsets.extend(found?.map(|found| (place, found.offset)));
+        }
+        Ok(offsets)
     }
 
     /// Shows `visit` the records of a range until it breaks. The range must not reach beyond the log's end.
@@ -93,20 +110,37 @@ impl RangeReader {
         range: Range<i64>,
         visit: &mut (dyn FnMut(Record<'_>) -> ControlFlow<T> + Send),
     ) -> Result<Option<T>, RangeError> {
-        if range.is_empty() {
-            return Ok(None);
-        }
-        if !self.reader.seek(place, Start::Offset(range.start)) {
-            self.reader.unassign(&self.reader.assignment());
-            self.reader.assign(&Partitions::from([place.clone()]), Start::Offset(range.start));
+        self.scan_all([(place.clone(), range)].into(), visit).await
+    }
+
+    /// Like [`RangeReader::scan`], for partitions that are fetched together.
+    pub(crate) async fn scan_all<T>(
+        &mut self,
+        mut ranges: PartitionRanges,
+        visit: &mut (dyn FnMut(Record<'_>) -> ControlFlow<T> + Send),
+    ) -> Result<Option<T>, RangeError> {
+        ranges.retain(|_, range| !range.is_empty());
+        for (place, range) in &ranges {
+            if !self.reader.seek(place, Start::Offset(range.start)) {
+                self.reader.assign(&Partitions::from([place.clone()]), Start::Offset(range.start));
+            }
         }
         let mut progress = self.admin.cluster().now();
-        while self.reader.position(place).is_none_or(|position| position.offset < range.end) {
+        loop {
+            ranges
+                .retain(|place, range| self.reader.position(place).is_none_or(|position| position.offset < range.end));
+            let Some(first) = ranges.keys().next() else { return Ok(None) };
             if self.admin.cluster().now().since(progress) > self.timeout {
-                return Err(RangeError::Silent(place.clone(), self.timeout));
+                return Err(RangeError::Silent(first.clone(), self.timeout));
+            }
+            let finished: Partitions =
+                self.reader.assignment().into_iter().filter(|it| !ranges.contains_key(it)).collect_tree();
+            if !finished.is_empty() {
+                self.reader.unassign(&finished);
             }
             let event = self.reader.next_event_within(Duration::from_millis(FETCH_WAIT_MS)).await?;
             let Some(Event::Records(held)) = event else { continue };
+            let range = ranges.get(held.place()).cloned().unwrap_or_default();
             let flow = held.records().filter(|record| range.contains(&record.offset)).try_for_each(&mut *visit);
             held.done();
             if let ControlFlow::Break(found) = flow {
@@ -114,6 +148,5 @@ impl RangeReader {
             }
             progress = self.admin.cluster().now();
         }
-        Ok(None)
     }
 }

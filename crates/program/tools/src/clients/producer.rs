@@ -52,6 +52,13 @@ impl<T> Producer<T> {
         Ok(Producer::new(topic, client, Writer::Plain(producer)))
     }
 
+    /// Starts a producer of a connected client, whose settings `added` completes.
+    pub(crate) fn start_with(client: Client, added: Settings) -> Result<Producer<T>, Failure> {
+        let config = added.settings.iter().fold(client.producer(), |config, (name, value)| config.set(name, value));
+        let producer = config.start().wait().map_err(Failure::of)?;
+        Ok(Producer::new(added.topic, client, Writer::Plain(producer)))
+    }
+
     /// Connects a producer that writes in transactions. [`Producer::commit`] ends each.
     pub(crate) fn start_transactional(settings: Settings, id: &str) -> Result<Producer<T>, Failure> {
         let (topic, client) = settings.connect()?;

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 /// Where and how records are sent.
 #[derive(Clone, Debug)]
 pub(crate) struct Settings {
-    topic: String,
+    pub(super) topic: String,
     pub(crate) settings: BTreeMap<String, String>,
 }
 

@@ -1,13 +1,16 @@
 //! Reads the records that now lie at the offsets which dead letters name.
 
-use super::letter::{Content, Original};
+use super::letter::{Content, Origin, Original};
 use super::outcome::RedriveError;
 use crate::admin::Admin;
-use crate::admin::topics::ranges::{RangeError, RangeReader};
+use crate::admin::topics::log_offsets::{At, LogOffsets};
+use crate::admin::topics::ranges::{PartitionRanges, RangeError, RangeReader};
 use crate::admin::topics::{Topic, TopicDescription};
 use crate::cluster::RequestError;
 use crate::consume::Record;
 use crate::partition::TopicPartition;
+use crate::pipeline::pipelined;
+use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -17,6 +20,11 @@ use std::time::Duration;
 const GAP_MAX: i64 = 1000;
 /// Time between two looks at an open transaction.
 const TRANSACTION_PAUSE: Duration = Duration::from_millis(100);
+
+/// Sorted offsets by partition.
+pub(super) type WantedOffsets = BTreeMap<TopicPartition, Vec<i64>>;
+/// Records by partition and offset.
+pub(super) type FoundOriginals = BTreeMap<TopicPartition, BTreeMap<i64, Original>>;
 
 /// It is not known yet whether readers with `read_committed` get a record.
 #[derive(Debug, thiserror::Error)]
@@ -43,52 +51,63 @@ impl<'a> Originals<'a> {
         Ok(Originals { admin, committed, all: RangeReader::open(admin, timeout).await?, timeout })
     }
 
-    /// Returns those of the records at `offsets` that the partition holds.
-    pub(super) async fn read(
-        &mut self,
-        place: &TopicPartition,
-        offsets: &BTreeSet<i64>,
-    ) -> Result<BTreeMap<i64, Original>, RedriveError> {
-        let extent = self.all.extent(place).await?;
-        let mut wanted: Vec<i64> = offsets.iter().copied().filter(|offset| extent.contains(offset)).collect();
-        let Some(last) = wanted.last() else { return Ok(BTreeMap::new()) };
-        self.wait_until_stable(place, *last).await?;
-        let mut found = scan(&mut self.committed, place, &wanted).await?;
-        wanted.retain(|offset| !found.contains_key(offset));
-        let aborted = scan(&mut self.all, place, &wanted).await?;
-        found.extend(aborted.into_iter().map(|(offset, record)| (offset, Original { is_aborted: true, ..record })));
+    /// Returns those of the wanted records that their partitions hold. Each partition has an entry.
+    pub(super) async fn read(&mut self, mut wanted: WantedOffsets) -> Result<FoundOriginals, RedriveError> {
+        let mut found: FoundOriginals = wanted.keys().map(|place| (place.clone(), BTreeMap::new())).collect_tree();
+        let extents = self.all.extents(&wanted.keys().cloned().collect_tree()).await?;
+        for (place, offsets) in &mut wanted {
+            offsets.retain(|offset| extents[place].contains(offset));
+        }
+        wanted.retain(|_, offsets| !offsets.is_empty());
+        self.wait_until_stable(&wanted).await?;
+        let committed = scan(&mut self.committed, &wanted).await?;
+        for (place, offsets) in &mut wanted {
+            offsets.retain(|offset| !committed.contains_key(&(place.clone(), *offset)));
+        }
+        let mut aborted = scan(&mut self.all, &wanted).await?;
+        aborted.values_mut().for_each(|record| record.is_aborted = true);
         // A topic that has a letter's id now has had it since the letter was written, and so during the reads.
-        let topic_id = find_topic(self.admin, &place.topic).await?.map(|topic| topic.id);
-        found.values_mut().for_each(|record| record.topic_id = topic_id);
+        let topics = find_topics(self.admin, wanted.keys().map(|place| place.topic.as_str()).collect_tree()).await?;
+        for ((place, offset), record) in committed.into_iter().chain(aborted) {
+            let topic_id = topics.get(&place.topic).map(|topic| topic.id);
+            found.entry(place).or_default().insert(offset, Original { topic_id, ..record });
+        }
         Ok(found)
     }
 
-    async fn wait_until_stable(&mut self, place: &TopicPartition, offset: i64) -> Result<(), RedriveError> {
+    async fn wait_until_stable(&mut self, wanted: &WantedOffsets) -> Result<(), RedriveError> {
         let cluster = self.admin.cluster();
         let begin = cluster.now();
-        while self.all.stable_end(place).await? <= offset {
+        loop {
+            let stable = self.all.offsets(LogOffsets::of(wanted.keys().cloned(), At::Latest).committed()).await?;
+            let mut lasts = wanted.iter().filter_map(|(place, offsets)| Some((place, *offsets.last()?)));
+            let open = lasts.find(|(place, last)| stable.get(place).is_none_or(|end| end <= last));
+            let Some(open) = open.map(|(place, offset)| OpenTransaction { place: place.clone(), offset }) else {
+                return Ok(());
+            };
             if cluster.now().since(begin) > self.timeout {
-                return Err(RedriveError::Write(Box::new(OpenTransaction { place: place.clone(), offset })));
+                return Err(RedriveError::Write(Box::new(open)));
             }
             cluster.host().sleep(TRANSACTION_PAUSE).await;
         }
-        Ok(())
     }
 }
 
-/// `offsets` are sorted.
-async fn scan(
-    log: &mut RangeReader,
-    place: &TopicPartition,
-    offsets: &[i64],
-) -> Result<BTreeMap<i64, Original>, RangeError> {
+/// Each pass reads one run of near offsets in every partition.
+async fn scan(log: &mut RangeReader, wanted: &WantedOffsets) -> Result<BTreeMap<Origin, Original>, RangeError> {
+    let mut passes: Vec<PartitionRanges> = Vec::new();
+    for (place, offsets) in wanted {
+        for (pass, near) in offsets.chunk_by(|before, after| after - before <= GAP_MAX).enumerate() {
+            passes.resize_with(passes.len().max(pass + 1), BTreeMap::new);
+            passes[pass].insert(place.clone(), near[0]..near[near.len() - 1] + 1);
+        }
+    }
     let mut found = BTreeMap::new();
-    let near = offsets.chunk_by(|before, after| after - before <= GAP_MAX);
-    let ranges: Vec<_> = near.map(|near| near[0]..near[near.len() - 1] + 1).collect();
-    for range in ranges {
-        log.scan(place, range, &mut |record| {
-            if offsets.binary_search(&record.offset).is_ok() {
-                found.insert(record.offset, original(&record));
+    for ranges in passes {
+        log.scan_all(ranges, &mut |record| {
+            let place = TopicPartition::new(record.topic, record.partition);
+            if wanted[&place].binary_search(&record.offset).is_ok() {
+                found.insert((place, record.offset), original(&record));
             }
             ControlFlow::<()>::Continue(())
         })
@@ -107,11 +126,18 @@ fn original(record: &Record<'_>) -> Original {
     }
 }
 
-/// Returns None if the topic does not exist.
-pub(super) async fn find_topic(admin: &Admin, topic: &str) -> Result<Option<TopicDescription>, RequestError> {
-    match admin.describe(Topic::named(topic)).await {
-        Ok(found) => Ok(Some(found)),
-        Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => Ok(None),
-        Err(error) => Err(error),
+/// Returns those of the topics that exist.
+pub(super) async fn find_topics(
+    admin: &Admin,
+    names: BTreeSet<&str>,
+) -> Result<BTreeMap<String, TopicDescription>, RequestError> {
+    let mut topics = BTreeMap::new();
+    for described in pipelined(names.into_iter().map(|name| admin.describe(Topic::named(name)))).await {
+        match described {
+            Ok(found) => drop(topics.insert(found.name.clone(), found)),
+            Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {}
+            Err(error) => return Err(error),
+        }
     }
+    Ok(topics)
 }

@@ -9,8 +9,8 @@
 //!
 //! A record that its topic may refuse has a transaction of its own. Its refusal then aborts no other record, and it is listed.
 
-use super::letter::{self, COUNT, Content, LETTER, Letter, Origin, Original, REMEMBERED, Seen};
-use super::originals::{Originals, find_topic};
+use super::letter::{self, COUNT, Content, LETTER, Letter, Origin, REMEMBERED, Seen};
+use super::originals::{FoundOriginals, Originals, WantedOffsets, find_topics};
 use super::outcome::{COUNT_MAX, LeftOut, Obstacle, RedriveError, RedriveProgress, SentBack};
 use super::target::{self, RECORD_BYTES_MAX, Rules};
 use crate::admin::Admin;
@@ -18,12 +18,12 @@ use crate::admin::configs::Configs;
 use crate::admin::groups::Groups;
 use crate::admin::groups::offsets::Offsets;
 use crate::admin::groups::share::ShareOffsets;
-use crate::admin::topics::log_offsets::At;
+use crate::admin::topics::log_offsets::{At, LogOffsets};
 use crate::admin::topics::ranges::RangeReader;
 use crate::cluster::RequestError;
 use crate::group::{Committed, GroupMember, Partitions};
 use crate::partition::TopicPartition;
-use crate::pipeline::pipelined;
+use crate::pipeline::{pipelined, try_pipelined};
 use crate::produce::{NewRecord, SendError};
 use crate::transaction::{Outcome, Transaction, Transactional};
 use ottla_host::CollectTree;
@@ -124,7 +124,7 @@ impl Redrive<'_> {
             Mode::Preview => None,
             Mode::Send => Some(start_producer(admin, &name).await?),
         };
-        let progress = admin.describe(Offsets::of(&name)).await?;
+        let mut progress = admin.describe(Offsets::of(&name)).await?;
         let sees_aborted = to.is_none() && setting("share.isolation.level") != Some("read_committed");
         let mut redrive = Redrive {
             admin,
@@ -142,14 +142,18 @@ impl Redrive<'_> {
             watcher,
             worked: RedriveProgress::default(),
         };
-        let places: Vec<_> = (0..partitions).map(|partition| TopicPartition::new(topic, partition)).collect();
-        for place in places.iter().filter(|_| watcher.is_some()) {
-            let extent = redrive.log.extent(place).await?;
-            let done = progress.get(place).map(|progress| progress.offset).filter(|offset| *offset <= extent.end);
-            redrive.worked.total += extent.end.abs_diff(done.unwrap_or_default().max(extent.start));
+        let places = (0..partitions).map(|partition| TopicPartition::new(topic, partition)).collect_tree();
+        let extents = redrive.log.extents(&places).await?;
+        // An offset beyond the end belongs to an earlier topic of this name.
+        progress.retain(|place, progress| extents.get(place).is_some_and(|extent| progress.offset <= extent.end));
+        for (place, extent) in &extents {
+            let done = progress.get(place).map_or(0, |progress| progress.offset);
+            redrive.worked.total += extent.end.abs_diff(done.max(extent.start));
         }
-        for place in &places {
-            if redrive.advance(0).is_break() || redrive.partition(place, progress.get(place)).await?.is_break() {
+        for (place, extent) in extents {
+            if redrive.advance(0).is_break()
+                || redrive.partition(&place, extent, progress.get(&place)).await?.is_break()
+            {
                 break;
             }
         }
@@ -172,11 +176,9 @@ impl Redrive<'_> {
     async fn partition(
         &mut self,
         place: &TopicPartition,
+        extent: Range<i64>,
         progress: Option<&Committed>,
     ) -> Result<ControlFlow<()>, RedriveError> {
-        let extent = self.log.extent(place).await?;
-        // An offset beyond the end belongs to an earlier topic of this name.
-        let progress = progress.filter(|progress| progress.offset <= extent.end);
         let mut next = progress.map_or(extent.start, |progress| progress.offset.max(extent.start));
         if next == extent.end {
             return Ok(ControlFlow::Continue(()));
@@ -228,7 +230,7 @@ impl Redrive<'_> {
     /// Returns the letters to send, each with its record. The others are listed.
     async fn parcels(&mut self, letters: Vec<Letter>, seen: &mut Seen) -> Result<Vec<Parcel>, RedriveError> {
         let originals = self.originals(&letters).await?;
-        let mut parcels = Vec::new();
+        let mut due = Vec::new();
         for letter in letters {
             let found = match originals.get(&letter.origin.0) {
                 None => Err(Obstacle::Foreign),
@@ -239,52 +241,44 @@ impl Redrive<'_> {
             match found {
                 Err(why) => self.list(&letter, why),
                 Ok(content) if content.count >= COUNT_MAX => self.list(&letter, Obstacle::TooOften),
-                Ok(content) => {
-                    let rules = self.rules_for(&letter).await?;
-                    parcels.push(Parcel { letter, content, rules });
-                }
+                Ok(content) => due.push((letter, content)),
             }
         }
-        Ok(parcels)
+        let Redrive { admin, to, .. } = *self;
+        let target = |letter: &Letter| to.unwrap_or(&letter.origin.0.topic).to_owned();
+        let mut topics: BTreeSet<String> = due.iter().map(|(letter, _)| target(letter)).collect_tree();
+        topics.retain(|topic| !self.rules.contains_key(topic));
+        let rules = try_pipelined(topics.iter().map(|topic| Rules::of(admin, topic))).await?;
+        self.rules.extend(topics.into_iter().zip(rules));
+        let parcel = |(letter, content)| Parcel { rules: self.rules[&target(&letter)], letter, content };
+        Ok(due.into_iter().map(parcel).collect())
     }
 
-    /// Returns the records by partition and offset. A partition from which none may be taken has no entry.
+    /// Returns the records of letters. A partition from which none may be taken has no entry.
     ///
     /// Also checks that each copy has a topic to go to, before a producer would create one.
-    async fn originals(
-        &mut self,
-        letters: &[Letter],
-    ) -> Result<BTreeMap<TopicPartition, BTreeMap<i64, Original>>, RedriveError> {
-        let mut wanted: BTreeMap<&TopicPartition, BTreeSet<i64>> = BTreeMap::new();
-        for Letter { origin: (place, offset), .. } in letters {
-            wanted.entry(place).or_default().insert(*offset);
+    async fn originals(&mut self, letters: &[Letter]) -> Result<FoundOriginals, RedriveError> {
+        let origins: BTreeSet<&Origin> = letters.iter().map(|letter| &letter.origin).collect_tree();
+        let names = origins.iter().map(|(place, _)| place.topic.as_str()).chain(self.to).collect_tree();
+        let topics = find_topics(self.admin, names).await?;
+        if let Some(to) = self.to.filter(|to| !topics.contains_key(*to)) {
+            return Err(RedriveError::UnknownTarget(to.into()));
         }
-        if let Some(to) = self.to {
-            partitions(self.admin, to).await?.ok_or_else(|| RedriveError::UnknownTarget(to.into()))?;
-        }
-        let mut found = BTreeMap::new();
-        for (place, offsets) in wanted {
-            let count = partitions(self.admin, &place.topic).await?.unwrap_or(0);
-            if !(0..count).contains(&place.partition) {
+        let mut wanted = WantedOffsets::new();
+        let mut found = FoundOriginals::new();
+        for (place, offset) in origins {
+            let count = topics.get(&place.topic).map_or(0, |topic| topic.partitions.len());
+            if !usize::try_from(place.partition).is_ok_and(|partition| partition < count) {
                 if self.to.is_none() && letters.iter().any(|letter| letter.origin.0 == *place && letter.has_copy()) {
                     return Err(RedriveError::UnknownOrigin(place.clone()));
                 }
                 found.insert(place.clone(), BTreeMap::new());
             } else if self.sources.is_empty() || self.sources.contains(&place.topic) {
-                found.insert(place.clone(), self.originals.read(place, &offsets).await?);
+                wanted.entry(place.clone()).or_default().push(*offset);
             }
         }
+        found.extend(self.originals.read(wanted).await?);
         Ok(found)
-    }
-
-    async fn rules_for(&mut self, letter: &Letter) -> Result<Rules, RequestError> {
-        let topic = self.to.unwrap_or(&letter.origin.0.topic);
-        if let Some(rules) = self.rules.get(topic) {
-            return Ok(*rules);
-        }
-        let rules = Rules::of(self.admin, topic).await?;
-        self.rules.insert(topic.to_owned(), rules);
-        Ok(rules)
     }
 
     fn list(&mut self, letter: &Letter, why: Obstacle) {
@@ -300,18 +294,19 @@ impl Redrive<'_> {
     async fn drop_written(&mut self, parcels: &mut Vec<Parcel>, since: i64) -> Result<(), RedriveError> {
         let places: Partitions = parcels.iter().map(|parcel| parcel.letter.origin.0.clone()).collect_tree();
         let mut written = Vec::new();
-        for place in &places {
-            let Some(start) = self.log.offset(place, At::Time(since)).await? else { continue };
-            let end = self.log.extent(place).await?.end;
-            self.log
-                .scan(place, start..end, &mut |record| {
-                    if let Some(name) = letter::header(&record, LETTER) {
-                        written.extend(parcels.extract_if(.., |parcel| parcel.letter.name == name));
-                    }
-                    ControlFlow::<()>::Continue(())
-                })
-                .await?;
+        let starts = self.log.offsets(LogOffsets::of(places.iter().cloned(), At::Time(since))).await?;
+        let mut ranges = self.log.extents(&places).await?;
+        for (place, range) in &mut ranges {
+            range.start = starts.get(place).copied().unwrap_or(range.end);
         }
+        self.log
+            .scan_all(ranges, &mut |record| {
+                if let Some(name) = letter::header(&record, LETTER) {
+                    written.extend(parcels.extract_if(.., |parcel| parcel.letter.name == name));
+                }
+                ControlFlow::<()>::Continue(())
+            })
+            .await?;
         written.iter().for_each(|parcel| self.count(&parcel.letter));
         Ok(())
     }
@@ -397,7 +392,10 @@ async fn write(transaction: &Transaction<'_>, parcels: &[Parcel], to: Option<&st
 
 /// Returns how many partitions a topic has; None if it does not exist.
 async fn partitions(admin: &Admin, topic: &str) -> Result<Option<i32>, RequestError> {
-    Ok(find_topic(admin, topic).await?.and_then(|found| i32::try_from(found.partitions.len()).ok()))
+    Ok(find_topics(admin, [topic].into())
+        .await?
+        .get(topic)
+        .and_then(|found| i32::try_from(found.partitions.len()).ok()))
 }
 
 /// Returns the topics in which a share group has offsets.

@@ -9,7 +9,7 @@ pub(super) use target::{NO_SHIFT, Shift, Target};
 use super::ended::{Ended, print_error};
 use super::table::{self, Column, WIDE, width};
 use crate::output;
-use ottla_client::{Admin, At, Offsets, Partitions, RequestError, Topic, TopicPartition};
+use ottla_client::{Admin, At, Offsets, Partitions, RequestError, Topic, TopicPartition, try_pipelined};
 use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 
@@ -42,14 +42,11 @@ pub(super) async fn commit(admin: &Admin, group: &str, plan: &Plan) -> Result<()
 
 /// Returns the partitions that values of --topic name: `orders`, or `orders:0,1`.
 pub(super) async fn of_topics(admin: &Admin, topics: &[String]) -> Result<Partitions, Ended> {
-    let mut places = Partitions::new();
-    for topic in topics {
-        match topic.contains(':') {
-            true => places.extend(named(topic)?),
-            false => places.extend(whole(admin, topic).await.map_err(Ended::plain)?),
-        }
-    }
-    Ok(places)
+    let places = try_pipelined(topics.iter().map(async |topic| match topic.contains(':') {
+        true => named(topic),
+        false => whole(admin, topic).await.map_err(Ended::plain),
+    }));
+    Ok(places.await?.into_iter().flatten().collect_tree())
 }
 
 /// The partitions in `orders:0,1`.

@@ -9,8 +9,10 @@ use crate::output;
 use crate::survey::printable;
 use crate::terminal::endpoints::registry_settings;
 use crate::terminal::schema_file::option;
+use ottla_client::admin::Authorized;
 use ottla_client::data::Part;
 use ottla_client::{Client, Wait};
+use ottla_metadata::own_names::SCHEMAS_TOPIC;
 use ottla_schema::client::{ClientError, Fetched, SchemaId, Wanted, WriteContract, id_header};
 use ottla_schema::value::Codec;
 use ottla_search::ChosenSchema;
@@ -66,8 +68,17 @@ impl Encodings {
         }
         let is_chosen = |choice: &Choice| !choice.is_open() && choice.contracts.borrow().is_empty();
         let is_needed = !is_chosen(&value) || !key.contracts.borrow().is_empty();
-        let style = if is_needed { TopicStyle::read(client, &arguments.topic).wait() } else { TopicStyle::default() };
+        let lacks_registry = registry.is_none() && value.is_open();
+        let (style, misses_registry) = std::thread::scope(|threads| {
+            let has_schemas = || client.admin().describe(Authorized::topic(SCHEMAS_TOPIC)).wait().is_ok();
+            let has_schemas = lacks_registry.then(|| threads.spawn(has_schemas));
+            let style = is_needed.then(|| TopicStyle::read(client, &arguments.topic).wait());
+            (style.unwrap_or_default(), has_schemas.is_some_and(|thread| thread.join().unwrap_or_default()))
+        });
         style.doubt.iter().for_each(|doubt| output::note(printable(doubt)));
+        if misses_registry {
+            output::note("This cluster has a schema registry. Without its address in --registry, no schema is used.");
+        }
         Ok(Encodings { registry, key, value, style })
     }
 
@@ -119,11 +130,6 @@ impl Encodings {
     fn has_subject(&self, part: Part) -> bool {
         let choice = if part == Part::Key { &self.key } else { &self.value };
         choice.encoding.schema().is_some_and(|schema| schema.id.is_some())
-    }
-
-    /// Returns whether the topic could have a schema that was not found.
-    pub(super) fn lacks_registry(&self) -> bool {
-        self.registry.is_none() && self.value.is_open()
     }
 
     /// Returns the bytes of a key. If its schema has only one field, the text may be that of the field.

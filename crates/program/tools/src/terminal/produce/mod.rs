@@ -27,10 +27,8 @@ use destination::Destination;
 use draft::{Draft, Fault, Taker};
 use encodings::Encodings;
 use input::Input;
-use ottla_client::admin::Authorized;
-use ottla_client::{Client, Wait};
+use ottla_client::Client;
 use ottla_health::words::{bytes, exact};
-use ottla_metadata::own_names::SCHEMAS_TOPIC;
 use ottla_schema::client::RULES_DISABLED;
 use sender::Sender;
 use sheet::Sheet;
@@ -56,6 +54,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let input = Input::open(arguments.file.as_deref(), arguments.encoding)?;
     let mut settings = arguments.endpoints.settings()?;
     settings.extend(arguments.skip_rules.then(|| (RULES_DISABLED.to_owned(), true.to_string())));
+    settings.entry("client.id".to_owned()).or_insert_with(|| "ottla-produce".to_owned());
     let client = admin_client(named_brokers(&settings).unwrap_or_default(), &settings)?;
     if arguments.file.is_none() && !arguments.has_record() && std::io::stdin().is_terminal() {
         output::note("Type a record in each line, and end with Ctrl-D.");
@@ -69,7 +68,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         }
     }
     job.destination.create(&client, &settings)?;
-    job.report("Wrote", job.send(settings)?);
+    job.report("Wrote", job.send(&client, settings)?);
     Ok(())
 }
 
@@ -95,11 +94,15 @@ impl<'a> Job<'a> {
         client: &Client,
         settings: &Properties,
     ) -> Result<Job<'a>, Failure> {
-        let encodings = Encodings::find(arguments, settings, client)?;
-        let destination = Destination::describe(client, arguments, settings)?;
-        if encodings.lacks_registry() && client.admin().describe(Authorized::topic(SCHEMAS_TOPIC)).wait().is_ok() {
-            output::note("This cluster has a schema registry. Without its address in --registry, no schema is used.");
-        }
+        let (encodings, destination) = std::thread::scope(|threads| {
+            let destination = threads.spawn(|| Destination::describe(client, arguments, settings));
+            (
+                Encodings::find(arguments, settings, client),
+                destination.join().expect("describing a topic does not panic"),
+            )
+        });
+        let encodings = encodings?;
+        let destination = destination?;
         let mut sheet = None;
         if shape(arguments) == Shape::Csv {
             input.make_file()?;
@@ -161,8 +164,8 @@ impl<'a> Job<'a> {
     }
 
     /// Returns the number of records, all of which the brokers have acknowledged.
-    fn send(&self, settings: Properties) -> Result<i64, Failure> {
-        let mut sender = Sender::start(&self.arguments.topic, settings, &self.destination)?;
+    fn send(&self, client: &Client, settings: Properties) -> Result<i64, Failure> {
+        let mut sender = Sender::start(client, &self.arguments.topic, settings, &self.destination)?;
         // A read from a pipe may wait for ever, so there a signal ends the process at once.
         let stop = self
             .input

@@ -7,7 +7,7 @@ use super::draft::Draft;
 use crate::clients::{Producer, Settings, Written};
 use crate::connection::{Properties, Trouble, set_option};
 use crate::failure::Failure;
-use ottla_client::NewRecord;
+use ottla_client::{Client, NewRecord};
 use std::ops::RangeInclusive;
 
 const BATCH_BYTES: usize = 256 << 10;
@@ -34,11 +34,14 @@ pub(super) struct Account {
 }
 
 impl<'a> Sender<'a> {
+    /// The producer shares the client of the checks, which has the user's settings and is connected already.
     pub(super) fn start(
+        client: &Client,
         topic: &'a str,
         mut settings: Properties,
         destination: &Destination<'_>,
     ) -> Result<Sender<'a>, Failure> {
+        let given = settings.clone();
         for (name, bytes) in [
             ("batch.size", BATCH_BYTES.min(destination.batch_bytes_max)),
             ("buffer.memory", BUFFER_BYTES.max(destination.record_bytes_max)),
@@ -46,12 +49,9 @@ impl<'a> Sender<'a> {
         ] {
             set_option(&mut settings, name, None::<usize>, &bytes.to_string());
         }
-        settings.entry("client.id".to_owned()).or_insert_with(|| "ottla-produce".to_owned());
-        Ok(Sender {
-            topic,
-            producer: Producer::start(Settings::read(topic.to_owned(), settings)?)?,
-            account: Account::default(),
-        })
+        let mut added = Settings::read(topic.to_owned(), settings)?;
+        added.settings.retain(|name, _| !given.contains_key(name));
+        Ok(Sender { topic, producer: Producer::start_with(client.clone(), added)?, account: Account::default() })
     }
 
     /// Puts a record into its batch. Fails as soon as any record was refused; the account has the reason.
