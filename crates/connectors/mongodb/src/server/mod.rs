@@ -21,6 +21,8 @@ pub(crate) const OFFSETS_COLLECTION: &str = "ottla_connect_offsets";
 pub(crate) const INTERNAL_DATABASES: [&str; 3] = ["admin", "config", "local"];
 /// A server that takes longer for a trial login is left to the task, which waits for it.
 const TRIAL_TIMEOUT: Duration = Duration::from_secs(3);
+/// The connections to one server, unless the URI has `maxPoolSize`. Java's driver has this default, and Rust's has 10.
+const POOL_SIZE: u32 = 100;
 /// After this time without a server, the status of a task names the reason.
 const SELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -81,6 +83,8 @@ impl Server {
                 other => uri.invalid(&other),
             })?;
         options.server_selection_timeout = Some(SELECTION_TIMEOUT);
+        // Each partition's request takes a connection, so a small pool would make partitions wait for each other.
+        options.max_pool_size.get_or_insert(options.min_pool_size.unwrap_or(0).max(POOL_SIZE));
         options.driver_info =
             Some(DriverInfo::builder().name("ottla").version(env!("CARGO_PKG_VERSION").to_owned()).build());
         options.server_api = stable_api(given)?;
