@@ -86,24 +86,37 @@ impl Reports {
     /// # Errors
     /// The topic cannot be read.
     pub async fn snapshot(&mut self, client: &Client) -> Result<Snapshot, TableError> {
+        let Some(table) = self.table(client).await? else { return Ok(Snapshot::default()) };
+        let rows = table.rows::<Vec<u8>, Vec<u8>>().expect("a table has bytes in each key and value");
+        // A later release may write keys of other kinds.
+        let known = rows.into_iter().filter_map(|(key, value)| Some((serde_json::from_slice(&key).ok()?, value)));
+        Ok(Snapshot(known.collect_tree()))
+    }
+
+    /// Returns [`Snapshot::sync`], and decodes no other report.
+    ///
+    /// # Errors
+    /// The topic cannot be read.
+    pub async fn sync(&mut self, client: &Client, mirror: &str) -> Result<Option<SyncReport>, TableError> {
+        let key = status::encode(&Key::Sync { mirror: mirror.to_owned() });
+        let value = self.table(client).await?.and_then(|table| table.get::<Vec<u8>>(key).ok()?);
+        Ok(value.and_then(|value| serde_json::from_slice(&value).ok()))
+    }
+
+    /// Returns the table with all that was reported before this call, if the topic exists.
+    async fn table(&mut self, client: &Client) -> Result<Option<&Table>, TableError> {
         let table = match self.0.take() {
             Some(table) => {
                 table.catch_up().await?;
                 table
             }
             None => match client.admin().describe(Topic::named(status::TOPIC)).await {
-                Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
-                    return Ok(Snapshot::default());
-                }
+                Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => return Ok(None),
                 Err(error) => return Err(error.into()),
                 Ok(_) => Box::pin(client.table(status::TOPIC)).await?,
             },
         };
-        let rows = table.rows::<Vec<u8>, Vec<u8>>().expect("a table has bytes in each key and value");
-        self.0 = Some(table);
-        // A later release may write keys of other kinds.
-        let known = rows.into_iter().filter_map(|(key, value)| Some((serde_json::from_slice(&key).ok()?, value)));
-        Ok(Snapshot(known.collect_tree()))
+        Ok(Some(self.0.insert(table)))
     }
 }
 

@@ -7,6 +7,7 @@ use ottla_metadata::Image;
 use ottla_metadata::mirror::Mirror;
 use ottla_metadata::settings::describe::Configs;
 use ottla_mirror::compare::BrokerServices;
+use ottla_mirror::settings::FENCE;
 use ottla_mirror::status::TOPIC;
 use ottla_mirror::sync::{self, Site};
 use ottla_wire::ids::PartitionIndex;
@@ -33,6 +34,10 @@ pub(super) async fn follow(cluster: Arc<Cluster>, client_settings: Configs, sche
         let is_leader = leads(&cluster, &image);
         let mut mirrors = if is_leader { Mirror::all(&image) } else { Vec::new() };
         mirrors.retain(|mirror| !mirror.is_restore());
+        // Only `migrate` reads these keys. A new task would compare both clusters in vain while applications wait.
+        for mirror in &mut mirrors {
+            mirror.settings.retain(|key, _| !key.starts_with(FENCE));
+        }
         if is_leader && running.iter().any(|one| mirrors.iter().all(|mirror| mirror.name != one.mirror.name)) {
             _tidying = Some(spawn("mirror tidying", sync::tidy(site.clone())));
         }

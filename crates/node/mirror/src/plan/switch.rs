@@ -24,10 +24,10 @@ const SAMPLES: u32 = 6;
 
 /// Returns how long applications wait after the last of them has left the source, from the times of a comparison and a sample.
 ///
-/// One comparison runs while the source is watched for quiet, and one after its topics are closed.
+/// One comparison runs while the source is watched for quiet, and one while its closed topics settle.
 #[must_use]
 pub fn expected_wait(comparison: Duration, sample: Duration) -> Duration {
-    QUIET.max(comparison) + SETTLED + comparison + sample * SAMPLES
+    QUIET.max(comparison) + SETTLED.max(comparison) + sample * SAMPLES
 }
 
 /// The end of a partition on the source.

@@ -157,7 +157,8 @@ impl Target {
         let begun = Instant::now();
         let mut has_told = false;
         loop {
-            let problem = match self.snapshot().map(|snapshot| snapshot.sync(name)) {
+            let report = self.reports.sync(&self.client, name).wait();
+            let problem = match report.during(|| format!("read the reports in {}", status::TOPIC)) {
                 Ok(Some(report)) if report.request >= request => return Ok(report),
                 Ok(Some(_) | None) => format!("The leader of {} runs it, and logs its troubles.", status::TOPIC),
                 // The topic gets its leader a moment after the first mirror is created.

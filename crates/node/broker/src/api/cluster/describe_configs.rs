@@ -71,7 +71,7 @@ fn describe(
             if !cx.access.allows(call.peer, Operation::DescribeConfigs, Resource::Topic(name)) {
                 return Err((ErrorCode::TOPIC_AUTHORIZATION_FAILED, Some("Topic authorization failed.".to_owned())));
             }
-            describe_topic(cx, name)
+            describe_topic(cx, name, resource.configuration_keys.as_deref().unwrap_or_default())
         }
         ConfigResource::GROUP => {
             if !cx.access.allows(call.peer, Operation::DescribeConfigs, Resource::Group(name)) {
@@ -122,7 +122,8 @@ fn unsupported() -> Refused {
     (ErrorCode::INVALID_REQUEST, Some(ErrorCode::INVALID_REQUEST.text().to_owned()))
 }
 
-fn describe_topic(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Refused> {
+/// Describes at least the settings in `keys`, and all if it is empty.
+fn describe_topic(cx: &RequestContext, name: &str, keys: &[impl AsRef<str>]) -> Result<Vec<Described>, Refused> {
     check_topic_name(name).map_err(|text| (ErrorCode::INVALID_TOPIC_EXCEPTION, Some(text)))?;
     let image = cx.cluster.image();
     if image.topic(name).is_none() {
@@ -131,6 +132,7 @@ fn describe_topic(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Ref
     let own = image.topic_configs(name);
     let layers = Layers { topic: own.map(|configs| &**configs), ..cx.cluster.control.rules().layers(&image) };
     let rows = topic::described(layers.topic).chain(broker::lake::described(&layers));
+    let rows = rows.filter(|row| keys.is_empty() || keys.iter().any(|key| key.as_ref() == row.setting.name));
     let of_mirror = own.into_iter().flat_map(|own| mirror::describe_topic(own));
     Ok(rows.map(|row| layers.describe_topic(row)).chain(of_mirror).collect())
 }

@@ -150,11 +150,12 @@ impl Switch {
         let mut watch = watched.begin(job)?;
         let mut repeats = 0;
         loop {
-            watched.until_whole(job, &mut watch)?;
+            // The source settles during the round, and the wait behind it checks that.
+            watched.until_copied(job, &mut watch)?;
             let before = watch.last().clone();
             let report = copy::round(job, &Changes::new())?;
             // The round has copied the offsets. They are final only if nothing has moved since before it.
-            watched.until_whole(job, &mut watch)?;
+            watched.until_settled(job, &mut watch)?;
             if watch.last().ends != before.ends || !(self.is_forced || watch.last().readers == before.readers) {
                 job.say("The source has changed during the last copy of the offsets, which is repeated.");
                 continue;

@@ -140,11 +140,26 @@ impl Watched<'_> {
     }
 
     /// Waits until each partition ends where the source's ends, and its leader has compared both logs in its present epoch.
-    pub(super) fn until_whole(&self, job: &mut Job, watch: &mut Watch) -> Result<(), Failure> {
+    pub(super) fn until_copied(&self, job: &mut Job, watch: &mut Watch) -> Result<(), Failure> {
+        self.until_whole(job, watch, |_| Duration::MAX)
+    }
+
+    /// Like [`Watched::until_copied`], and until the source's ends have stood still for a while.
+    pub(super) fn until_settled(&self, job: &mut Job, watch: &mut Watch) -> Result<(), Failure> {
+        self.until_whole(job, watch, |begun| begun)
+    }
+
+    /// `judged_at` returns the time for which a sample is judged, from the time at which it was begun.
+    fn until_whole(
+        &self,
+        job: &mut Job,
+        watch: &mut Watch,
+        judged_at: fn(Duration) -> Duration,
+    ) -> Result<(), Failure> {
         let begun = Instant::now();
         let mut waiting = Waiting::default();
         loop {
-            let now = self.observe(job, watch)?;
+            let now = judged_at(self.observe(job, watch)?);
             let places = watch.last().ends.keys().cloned();
             let ours = query::offsets(&job.target.admin, LogOffsets::of(places, At::Latest)).wait().unwrap_or_default();
             let ours: BTreeMap<_, _> =
