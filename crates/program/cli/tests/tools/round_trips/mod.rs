@@ -6,27 +6,24 @@
 mod lockstep;
 mod scene;
 
-use crate::PATIENCE;
 use crate::process::Server;
-use lockstep::QUIET;
 use ottla_client::{Client, NewRecord, Wait};
 use ottla_console::Console;
 use ottla_tools::common::READINGS;
 use scene::{FarCluster, WIDE};
-use std::io::{BufRead, BufReader, Write};
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Command, Output};
-use std::time::Duration;
+use std::process::{Child, Command, Stdio};
 
 const FEW: i32 = 20;
 const MANY: i32 = 200;
 /// The further round trips for the further 180 objects. A page holds 100 objects or more, and `health` has about twenty
 /// steps. One request for each object would be 180.
 const GROWTH_MAX: usize = 90;
-/// A client that is preempted, or a survey of the console, can only add to a count. So one that is too high is taken again
-/// with these silences. Requests in sequence count the same with any silence.
-const LONGER_QUIETS: [Duration; 3] = [Duration::from_millis(15), Duration::from_millis(60), Duration::from_millis(250)];
+/// The most round trips of a `produce` with one record, which needs about 13.
+const PRODUCE_MAX: usize = 16;
+const PRODUCE: &str = "produce wide --literal-value {}";
 
 /// The arguments that make a command read many objects. A command runs with each one whose first option its help has.
 const WIDENINGS: [&str; 13] = [
@@ -46,7 +43,8 @@ const WIDENINGS: [&str; 13] = [
 ];
 
 /// Commands that read or change many objects, but are not among those that list or describe.
-const OTHERS: [&str; 10] = [
+const OTHERS: [&str; 13] = [
+    PRODUCE,
     "consume wide",
     "consume wide --last 10",
     "consume wide --filter missing",
@@ -56,6 +54,8 @@ const OTHERS: [&str; 10] = [
     "replica-verification --topics-include wide",
     "backup --once --to ./backup",
     "consumer-groups --reset-offsets --all-groups --all-topics --to-earliest --execute",
+    "streams-groups --reset-offsets --all-groups --all-input-topics --to-earliest --execute",
+    "share-groups --redrive --group wide-queue --execute",
     "migrate --compare --from {brokers} --bootstrap-server {other}",
 ];
 
@@ -67,48 +67,70 @@ struct Trial {
     home: tempfile::TempDir,
 }
 
+struct ConsoleProcess(Child);
+
 impl Trial {
     fn start(runtime: &tokio::runtime::Runtime, count: i32) -> Trial {
         let trial = Trial { cluster: runtime.block_on(FarCluster::start(count)), home: tempfile::tempdir().unwrap() };
         let FarCluster { brokers, registry_url, .. } = &trial.cluster;
-        let added = typed(
-            trial.home.path(),
-            &format!("profile add far --bootstrap-server {brokers} --registry {registry_url}"),
-        );
+        let line = format!("profile add far --bootstrap-server {brokers} --registry {registry_url}");
+        let added = typed(trial.home.path(), &line).output().unwrap();
         assert!(added.status.success(), "{added:?}");
         trial
     }
 
     /// Returns the round trips of a command. `other` is the second cluster of a command that needs two.
-    fn command(&self, line: &str, other: &Server, quiet: Duration) -> usize {
+    fn command(&mut self, line: &str, other: &Server) -> usize {
         let line =
             line.replace("{brokers}", &self.cluster.brokers.to_string()).replace("{other}", &other.address.to_string());
-        self.cluster.lockstep.count(quiet, || drop(typed(self.home.path(), &line)))
+        let mut child = typed(self.home.path(), &line).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        let round_trips = self.cluster.lockstep.count(&mut child, |child| child.try_wait().unwrap().is_some());
+        child.wait().unwrap();
+        round_trips
     }
 
-    /// Returns the round trips until a page has its head.
-    fn page(&self, path: &str, quiet: Duration) -> usize {
-        let address = self.cluster.console.url().trim_start_matches("http://").trim_end_matches('/');
-        self.cluster.lockstep.count(quiet, || {
-            let mut stream = TcpStream::connect(address).unwrap();
-            stream.set_read_timeout(Some(PATIENCE)).unwrap();
-            write!(stream, "GET {path} HTTP/1.1\r\nHost: {address}\r\n\r\n").unwrap();
-            BufReader::new(stream).read_line(&mut String::new()).unwrap();
-        })
+    /// Returns the round trips until each page has its head.
+    fn pages(&mut self, paths: &[String]) -> Vec<usize> {
+        let FarCluster { lockstep, brokers, registry_url, .. } = &mut self.cluster;
+        let registry = format!("ottla.console.schema.registry.url={registry_url}");
+        let line = format!("console --bootstrap-server {brokers} --listen 127.0.0.1:0 --override {registry}");
+        let banner = self.home.path().join("banner");
+        let mut command = typed(self.home.path(), &line);
+        command.stdout(std::fs::File::create(&banner).unwrap()).stderr(Stdio::null());
+        let ConsoleProcess(console) = &mut ConsoleProcess(command.spawn().unwrap());
+        let address = || {
+            Some(std::fs::read_to_string(&banner).ok()?.split_once("http://")?.1.split_once('\n')?.0.replace('/', ""))
+        };
+        lockstep.count(console, |_| address().is_some());
+        let address = address().unwrap();
+        let page = |path: &String| {
+            let mut stream = TcpStream::connect(&address).unwrap();
+            stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: {address}\r\n\r\n").as_bytes()).unwrap();
+            stream.set_nonblocking(true).unwrap();
+            lockstep.count(console, |_| stream.read(&mut [0]).is_ok())
+        };
+        paths.iter().map(page).collect()
     }
 }
 
-fn typed(home: &Path, line: &str) -> Output {
+impl Drop for ConsoleProcess {
+    fn drop(&mut self) {
+        drop(self.0.kill().and_then(|()| self.0.wait()));
+    }
+}
+
+fn typed(home: &Path, line: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
     command.args(line.split_whitespace()).current_dir(home).env("XDG_CONFIG_HOME", home).env("OTTLA_PROFILE", "far");
-    command.output().unwrap()
+    command.stdin(Stdio::null());
+    command
 }
 
 fn command_lines(home: &Path) -> Vec<String> {
     let mut lines = Vec::from(OTHERS.map(str::to_owned));
     for (tool, action) in READINGS.iter().flat_map(|(tool, actions)| actions.iter().map(move |action| (tool, action))) {
         let line = format!("{tool} {action}");
-        let help = String::from_utf8(typed(home, &format!("{line} --help")).stdout).unwrap();
+        let help = String::from_utf8(typed(home, &format!("{line} --help")).output().unwrap().stdout).unwrap();
         let is_known = |words: &&&str| help.split_whitespace().any(|word| words.split(' ').next() == Some(word));
         lines.extend(WIDENINGS.iter().filter(is_known).map(|words| format!("{line} {words}")));
         lines.extend((!TIMED.contains(&line.as_str())).then_some(line));
@@ -131,40 +153,39 @@ fn page_paths() -> Vec<String> {
         });
         Vec::from_iter(segments).join("/")
     };
-    pages.map(filled).collect()
+    ["/".to_owned()].into_iter().chain(pages.map(filled)).collect()
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the relay reads the states of threads in /proc")]
 fn round_trips_of_commands_and_pages_grow_only_by_pages_of_objects() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
-    let [few, many] = [FEW, MANY].map(|count| Trial::start(&runtime, count));
+    let [mut few, mut many] = [FEW, MANY].map(|count| Trial::start(&runtime, count));
     let other = Server::start_with(&[]);
-    let both = |count: &dyn Fn(&Trial, Duration) -> usize| {
-        let (small, first) = (count(&few, QUIET), count(&many, QUIET));
-        let again = |large, quiet| if large > small + GROWTH_MAX { count(&many, quiet) } else { large };
-        (small, LONGER_QUIETS.into_iter().fold(first, again))
-    };
     let mut counts = Vec::new();
     for line in command_lines(few.home.path()) {
-        let (small, large) = both(&|trial, quiet| trial.command(&line, &other, quiet));
-        counts.push((small, large, line));
+        counts.push((few.command(&line, &other), many.command(&line, &other), line));
     }
-    for path in page_paths() {
-        let (small, large) = both(&|trial, quiet| trial.page(&path, quiet));
-        counts.push((small, large, path));
-    }
-    let lines = |is_shown: fn(usize, usize) -> bool| -> String {
-        let shown = counts.iter().filter(|(small, large, _)| is_shown(*small, *large));
+    let paths = page_paths();
+    let small = few.pages(&paths);
+    // The first page waits for a survey of the cluster, and any later page does if the next survey is overdue.
+    let survey = small[0];
+    let pages = small.into_iter().zip(many.pages(&paths));
+    counts.extend(pages.zip(paths).map(|((small, large), path)| (small, large, path)));
+    let lines = |is_shown: &dyn Fn(usize, usize, &str) -> bool| -> String {
+        let shown = counts.iter().filter(|(small, large, what)| is_shown(*small, *large, what));
         shown.map(|(small, large, what)| format!("{small:4} {large:4} {what}\n")).collect()
     };
-    let all = lines(|_, large| large > 2);
+    let all = lines(&|_, large, _| large > 2);
     std::fs::write(Path::new(env!("CARGO_TARGET_TMPDIR")).join("round-trips.txt"), &all).unwrap();
     for essential in
         ["consume wide\n", "{other}\n", "health \n", "--entity-type topics\n", "/schemas\n", "/topics/wide/records\n"]
     {
         assert!(all.contains(essential), "{essential} has ended early:\n{all}");
     }
-    let grown = lines(|small, large| large > small + GROWTH_MAX);
+    assert!(counts.iter().any(|(_, large, line)| line == PRODUCE && (5..=PRODUCE_MAX).contains(large)), "{all}");
+    let grown =
+        lines(&|small, large, what| large > GROWTH_MAX + if what.starts_with('/') { small.max(survey) } else { small });
     assert!(grown.is_empty(), "the round trips with {FEW} and with {MANY} objects:\n{grown}");
 }
 
