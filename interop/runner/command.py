@@ -317,13 +317,14 @@ def _parse(arguments):
     parser.add_argument("--promise", action="store_true", help="only add today's names to the lists in interop/promises")
     parser.add_argument("--server", choices=SERVERS, default="ottla",
                         help="the server under test; `kafka` proves the lanes themselves")
-    parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect, java-plugins and registry, rounds of streams-judge, seeds of drill, and kills and seeds of sql (default 5)")
+    parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect, java-plugins and registry, rounds of streams-judge, seeds of drill, runs of distance-figures, and kills and seeds of sql (default 5)")
     parser.add_argument("--seed", type=int, default=1, help="of the lanes drill and sql, the first seed (default 1)")
     parser.add_argument("--minutes", type=float, default=4, help="of the lane drill, the time after which a seed begins no further event (default 4)")
-    parser.add_argument("--seconds", type=float, default=12, help="of the lane neighbours, the time for which each load is measured (default 12)")
+    parser.add_argument("--seconds", type=float, default=12, help="of the lanes neighbours and distance-figures, the time for which each load or latency is measured (default 12)")
     parser.add_argument("--workers", default="1,2,8,64", help="of the lane neighbours, Ottla's worker threads in each run (default 1,2,8,64)")
     parser.add_argument("--megabytes", type=int, default=10_000, help="of the lane tier-figures, the size of the topic (default 10000)")
-    parser.add_argument("--records", type=int, help="of the lanes select-figures and sql-figures, the records of a topic (default 2000000); of neighbours, those that are searched (200000)")
+    parser.add_argument("--records", type=int, help="of the lanes select-figures and sql-figures, the records of a topic (default 2000000); of neighbours, those that are searched (200000); "
+                                                    "of distance-figures, those of a run (50000)")
     parser.add_argument("--peers", help="of the lane sql-figures, some of library,streams,flink (default all)")
     parser.add_argument("--nodes", help="of the lane cluster, the server of each node, such as ottla,ottla,kafka; "
                                         "ottla:broker or kafka:controller has one role")

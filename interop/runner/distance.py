@@ -1,10 +1,10 @@
 """Three nodes and their clients, all far from each other: no record is lost, and the figures beside Apache Kafka."""
 import argparse
 import contextlib
-import functools
 import pathlib
 import re
 import socket
+import statistics
 import time
 
 from . import peer, processes
@@ -22,6 +22,9 @@ SYSTEM_BUFFERS = {name: "-1" for name in ("socket.send.buffer.bytes", "socket.re
 # Each row of the table, with its server and settings.
 SIDES = {"Ottla": ("ottla", {}), "Kafka": ("kafka", {}), "Kafka, socket buffers of -1": ("kafka", SYSTEM_BUFFERS)}
 RECORDS = 50_000
+# A record needs about so many round trips from its producer through the followers to its consumer.
+END_TO_END_ROUND_TRIPS = 3
+WARMING_SINGLES = 500
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
@@ -53,25 +56,40 @@ def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally)
     """Prints latency and throughput at each distance. With `--only ottla`, it leaves Kafka out."""
     rows = ["| round trip | server | end to end, p50 ms | p99 ms | produce, MB/s | consume, MB/s |", "|---|---|---|---|---|---|"]
     sides = {name: side for name, side in SIDES.items() if side[0] == (options.only or side[0])}
-    for round_trip_ms in ROUND_TRIPS_MS:
-        for number, (name, (server, settings)) in enumerate(sides.items()):
-            with contextlib.closing(Network(range(1, 4), Distance(round_trip_ms, 0))) as network, processes.scope():
-                cluster = Cluster(folder / f"{round_trip_ms}-{number}", [server] * 3, DEFAULT_TIMES | settings, network)
-                cluster.start()
-                figures = _measure(cluster, server)
-            rows.append(f"| {round_trip_ms} ms | {name} | {' | '.join(f'{figure:.1f}' for figure in figures)} |")
-            tally.ok(rows[-1])
+    records = options.records or RECORDS
+    for number, (name, (server, settings)) in enumerate(sides.items()):
+        with contextlib.closing(Network(range(1, 4), Distance(0, 0))) as network, processes.scope():
+            cluster = Cluster(folder / str(number), [server] * 3, DEFAULT_TIMES | settings, network)
+            cluster.start()
+            _warm(cluster, server, records)
+            for round_trip_ms in ROUND_TRIPS_MS:
+                network.set_distance(Distance(round_trip_ms, 0))
+                singles = round(options.seconds * 1000 / (END_TO_END_ROUND_TRIPS * round_trip_ms))
+                runs = [_measure(cluster, records, singles) for _ in range(options.rounds)]
+                rows.append(f"| {round_trip_ms} ms | {name} | {' | '.join(f'{statistics.median(column):.1f}' for column in zip(*runs))} |")
+                tally.ok(rows[-1])
     print("\n".join(rows), flush=True)
     return True
 
 
-def _measure(cluster: Cluster, server: str) -> list[float]:
+def _warm(cluster: Cluster, server: str, records: int) -> None:
+    """Runs the workloads without a delay, at which a JVM gets the most requests in a given time."""
     cluster.create_topic("single")
     cluster.create_topic("bulk", 6, "retention.bytes=200000000", "segment.bytes=50000000")
-    produced = peer.warm(server, "produce", functools.partial(_produce, cluster), lambda rate: 1 / rate)
-    consumed = peer.warm(server, "consume", functools.partial(_consume, cluster), lambda rate: 1 / rate)
-    latencies = peer.warm(server, "end to end", functools.partial(_latencies, cluster), lambda found: found[0])
-    return [*latencies, produced, consumed]
+
+    def seconds_of_run() -> float:
+        begun = time.monotonic()
+        _measure(cluster, records, WARMING_SINGLES)
+        return time.monotonic() - begun
+
+    if server == "ottla":
+        seconds_of_run()
+    else:
+        peer.repeat_until_settled(server, seconds_of_run)
+
+
+def _measure(cluster: Cluster, records: int, singles: int) -> list[float]:
+    return [*_latencies(cluster, singles), _produce(cluster, records), _consume(cluster, records)]
 
 
 def _figures(pattern: str, text: str) -> list[float]:
@@ -80,18 +98,18 @@ def _figures(pattern: str, text: str) -> list[float]:
     return [float(group) for group in found.groups()]
 
 
-def _produce(cluster: Cluster) -> float:
-    said = cluster.tool("producer-perf-test", "--topic", "bulk", "--num-records", str(RECORDS), "--record-size", "1000", "--throughput", "-1",
+def _produce(cluster: Cluster, records: int) -> float:
+    said = cluster.tool("producer-perf-test", "--topic", "bulk", "--num-records", str(records), "--record-size", "1000", "--throughput", "-1",
                         "--command-property", "batch.size=262144")
     return _figures(r"\(([\d.]+) MB/sec\).* 50th", said)[0]
 
 
-def _consume(cluster: Cluster) -> float:
-    said = cluster.tool("consumer-perf-test", "--topic", "bulk", "--num-records", str(2 * RECORDS))
+def _consume(cluster: Cluster, records: int) -> float:
+    said = cluster.tool("consumer-perf-test", "--topic", "bulk", "--num-records", str(records))
     header, values = (line.split(", ") for line in said.splitlines()[-2:])
     return float(values[header.index("fetch.MB.sec")])
 
 
-def _latencies(cluster: Cluster) -> list[float]:
-    said = cluster.tool("e2e-latency", "--topic", "single", "--num-records", "200", "--producer-acks", "all", "--record-size", "1000")
+def _latencies(cluster: Cluster, records: int) -> list[float]:
+    said = cluster.tool("e2e-latency", "--topic", "single", "--num-records", str(records), "--producer-acks", "all", "--record-size", "1000")
     return _figures(r"50th = ([\d.]+), 99th = ([\d.]+)", said)

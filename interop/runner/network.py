@@ -61,9 +61,16 @@ class Network:
             self._inside(number, "ip", "link", "set", "eth0", "up")
             self._inside(number, "ip", "link", "set", "lo", "up")
         if self.distance is not None:
-            links = [f"{inner}:{outer}" for inner, outer in self.taps]
-            command = [sys.executable, "-I", far_links.__file__, *map(str, self.distance), HOST, *links]
-            self.carrier = processes.Process(command, pass_fds=[end for ends in self.taps for end in ends])
+            self.set_distance(self.distance)
+
+    def set_distance(self, distance: Distance) -> None:
+        """Changes the links of a network that was made with a distance. The packets on their way are lost."""
+        if self.carrier is not None:
+            self.carrier.kill()
+        self.distance = distance
+        links = [f"{inner}:{outer}" for inner, outer in self.taps]
+        command = [sys.executable, "-I", far_links.__file__, *map(str, distance), HOST, *links]
+        self.carrier = processes.Process(command, pass_fds=[end for ends in self.taps for end in ends])
 
     def _link(self, outer: str, space: str) -> None:
         """Creates the device `outer` here, and its other end as eth0 in a namespace."""
