@@ -59,8 +59,8 @@ const OTHERS: [&str; 13] = [
     "migrate --compare --from {brokers} --bootstrap-server {other}",
 ];
 
-/// These wait for a given time, and send requests meanwhile.
-const TIMED: [&str; 1] = ["why-slow "];
+/// These send requests for a given time. The page fills its chart for half a second.
+const TIMED: [&str; 2] = ["why-slow ", "/topics/wide/partitions"];
 
 struct Trial {
     cluster: FarCluster,
@@ -153,7 +153,7 @@ fn page_paths() -> Vec<String> {
         });
         Vec::from_iter(segments).join("/")
     };
-    ["/".to_owned()].into_iter().chain(pages.map(filled)).collect()
+    ["/".to_owned()].into_iter().chain(pages.map(filled).filter(|path| !TIMED.contains(&path.as_str()))).collect()
 }
 
 #[test]
