@@ -66,7 +66,7 @@ def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally)
                 network.set_distance(Distance(round_trip_ms, 0))
                 singles = round(options.seconds * 1000 / (END_TO_END_ROUND_TRIPS * round_trip_ms))
                 runs = [_measure(cluster, records, singles) for _ in range(options.rounds)]
-                rows.append(f"| {round_trip_ms} ms | {name} | {' | '.join(f'{statistics.median(column):.1f}' for column in zip(*runs))} |")
+                rows.append(f"| {round_trip_ms} ms | {name} | {' | '.join(f'{statistics.median(column):.1f}' for column in zip(*runs, strict=True))} |")
                 tally.ok(rows[-1])
     print("\n".join(rows), flush=True)
     return True

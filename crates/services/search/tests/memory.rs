@@ -1,4 +1,5 @@
 //! What a merge and its client allocate stays within the merge's memory, also with the fetches ahead.
+#![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
 #![expect(unsafe_code, reason = "a global allocator that counts can only be declared so")]
 
 use ottla_client::{Client, NewRecord, Topic, Wait};

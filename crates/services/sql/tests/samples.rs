@@ -1,4 +1,5 @@
 //! Queries over a topic that has more records than samples.
+#![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
 
 use ottla_client::{Client, NewRecord, Topic};
 use ottla_net::http::{Method, StatusCode};
