@@ -39,7 +39,7 @@ pub use {
     dsl::Opened,
     operators::{Finder, Finding, RawSink, Use},
     runtime::{
-        ApplicationProgress, Hosting, KeyIndex, KeyOffsets, MemoryApplication, MemoryCluster, ProgressEditor,
+        ApplicationProgress, Hosting, KeptRows, KeyIndex, KeyOffsets, MemoryApplication, MemoryCluster, ProgressEditor,
         ProgressReader, progress_topic,
     },
 };

@@ -115,6 +115,7 @@ const PURE: &[&str] = &[
     "sql/plan",
     "sql/syntax",
     "sql/types",
+    "sql/view",
     "backup/writer/cut",
     "mirror/compare",
     "mirror/plan",

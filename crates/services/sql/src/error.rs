@@ -89,6 +89,13 @@ impl SqlError {
         SqlError { unknown_name: Some(kind), ..self }
     }
 
+    pub(crate) fn with_sentence(self, sentence: &str) -> SqlError {
+        SqlError {
+            message: format!("{}{} {sentence}", self.message, if self.message.ends_with('?') { "" } else { "." }),
+            ..self
+        }
+    }
+
     /// Gives the error a place if it has none.
     pub(crate) fn or_at(self, span: Span) -> SqlError {
         SqlError { span: self.span.or(Some(span)), ..self }

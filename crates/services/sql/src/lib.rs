@@ -5,7 +5,7 @@
 //!   types, functions, formats, catalog      └─► stored: a connector ─► define ─────────┴─► testing: in memory
 //! ```
 //! The values are those of Connect, and the operators are those of the Streams library. For a `SELECT` that ends, `finite` adds the
-//! operators of a database. They compute the same expressions.
+//! operators of a database. They compute the same expressions. `view` turns those operators into ones that follow changes.
 
 #![forbid(unsafe_code)]
 
@@ -26,6 +26,7 @@ mod syntax;
 mod testing;
 mod topology;
 mod types;
+mod view;
 
 pub use bare::{CsvMarks, ResultColumn, ResultSink};
 pub use error::SqlError;

@@ -121,7 +121,8 @@ pub enum Decision {
 
 impl ProcessError {
     /// Returns the headers of the input record as a dead letter: its own, and those of KIP-1034.
-    pub(crate) fn headers(&self, of: &Headers) -> Headers {
+    #[doc(hidden)]
+    pub fn headers(&self, of: &Headers) -> Headers {
         let exception = match &self.cause {
             Cause::Data(_) => "DataError",
             Cause::Closure(_) => "Failure",

@@ -31,7 +31,7 @@ pub use in_memory::{MemoryApplication, MemoryCluster};
 pub use progress::{ApplicationProgress, ProgressEditor, ProgressReader, progress_topic};
 pub use query::{LocalRows, LocalStore, QueryError};
 pub use running::{KeyHost, Running, State, StoreLag, Uncaught};
-pub use state::{KeyIndex, KeyOffsets, Restore, RestoreStage};
+pub use state::{KeptRows, KeyIndex, KeyOffsets, Restore, RestoreStage};
 pub use time::{Lineage, TimeReport, TopicWriter};
 pub use topics::ShapeError;
 pub use topics::integrity::IntegrityError;

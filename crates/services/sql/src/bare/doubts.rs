@@ -1,7 +1,7 @@
 //! Notices the records of an undeclared topic that need wider columns, or that its columns show incompletely or ambiguously.
 
+use super::fetched::FetchedRecord;
 use super::output::ResultSink;
-use super::query::FetchedRecord;
 use crate::catalog::Relation;
 use crate::error::{Checked, SqlError, UnknownName};
 use crate::expression::NameUses;

@@ -1,5 +1,6 @@
 //! Runs the topology of a bare `SELECT`, and turns its changes into the rows that a person sees.
 
+use super::fetched::FetchedRecord;
 use super::order::{ColumnTimes, DeferredDeletions};
 use super::output::{ResultColumn, ResultSink};
 use crate::budget::QueryBudget;
@@ -19,9 +20,6 @@ use std::sync::Arc;
 
 /// Records between two flushes of the caches.
 const FLUSH_RECORDS: u64 = 50_000;
-
-/// A record whose bytes are still in their batch.
-pub(crate) type FetchedRecord<'a> = Record<'a, Option<&'a [u8]>, Option<&'a [u8]>>;
 
 type Flow = Checked<ControlFlow<()>>;
 

@@ -186,6 +186,7 @@ impl TopicSurvey {
             name: topic.to_owned(),
             kind: RelationKind::Stream,
             is_read_only: true,
+            is_view: false,
             topic: topic.to_owned(),
             partitions: 1,
             key,

@@ -33,6 +33,7 @@ pub(crate) fn declared(
         name: create.name.name(),
         kind: create.kind,
         is_read_only: create.is_read_only,
+        is_view: false,
         topic: options.text("KAFKA_TOPIC").map_or_else(|| create.name.name(), str::to_owned),
         partitions: options.positive("PARTITIONS")?.unwrap_or(0),
         key: layout(Part::Key)?,

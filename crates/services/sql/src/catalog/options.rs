@@ -9,7 +9,7 @@ use crate::types::{SqlType, first_repeated};
 use ottla_client::data::Part;
 use std::str::FromStr;
 
-const KNOWN: [&str; 25] = [
+const KNOWN: [&str; 26] = [
     "KAFKA_TOPIC",
     "PARTITIONS",
     "REPLICAS",
@@ -35,6 +35,7 @@ const KNOWN: [&str; 25] = [
     "TIMESTAMP",
     "TIMESTAMP_FORMAT",
     "PARTITIONER",
+    "ACCEPT_LOSS",
 ];
 
 /// Options with known names, each of which is given once.
@@ -55,6 +56,14 @@ impl<'a> RelationOptions<'a> {
             Some(name) => Err(name.span.error(format!("the option {name} is given twice"))),
             None => Ok(RelationOptions { given }),
         }
+    }
+
+    /// Fails for an option that is not among those of a subject.
+    pub(crate) fn refuse_others(self, own: &[&str], subject: &str) -> Checked<()> {
+        let other = self.given.iter().map(|property| &property.name).find(|name| !own.contains(&name.name().as_str()));
+        other.map_or(Ok(()), |name| {
+            Err(name.span.error(format!("{subject} has no option {name}; there are: {}", own.join(", "))))
+        })
     }
 
     pub(crate) fn find(self, name: &str) -> Option<&'a Property> {

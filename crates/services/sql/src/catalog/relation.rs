@@ -9,11 +9,14 @@ use ottla_client::data::Part;
 /// The names of what a record has beside its key, its value and its headers.
 pub(crate) const PSEUDO_COLUMNS: [&str; 5] = ["ROWTIME", "ROWPARTITION", "ROWOFFSET", "WINDOWSTART", "WINDOWEND"];
 
-#[derive(Clone, PartialEq, Eq, Debug)]
+/// A view stores its relations as JSON, so the names of these fields, and of all types within them, are a stored format.
+#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Relation {
     pub(crate) name: String,
     pub(crate) kind: RelationKind,
     pub(crate) is_read_only: bool,
+    /// Whether it is the table of a materialized view. Its value has all columns, and its key repeats some, unless that is implicit.
+    pub(crate) is_view: bool,
     pub(crate) topic: String,
     pub(crate) partitions: i32,
     pub(crate) key: PartLayout,
@@ -31,7 +34,7 @@ pub(crate) struct Relation {
     pub(crate) has_delayed_rows: bool,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct HeaderColumn {
     pub(crate) name: String,
     /// None for a column with all headers.
@@ -39,7 +42,7 @@ pub(crate) struct HeaderColumn {
 }
 
 /// The window that follows the key in its bytes.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum KeyWindow {
     /// The bytes have its start.
     Fixed { size_ms: i64 },
@@ -48,7 +51,7 @@ pub(crate) enum KeyWindow {
 }
 
 /// The column that has the time of a row, instead of the timestamp of its record.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct TimeColumn {
     pub(crate) name: String,
     /// The pattern of a `STRING` column.
@@ -56,7 +59,7 @@ pub(crate) struct TimeColumn {
 }
 
 /// How producers choose the partition of a key.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum Partitioner {
     /// The default of Java's clients and of ours.
     Murmur2,
@@ -106,6 +109,41 @@ impl Relation {
         self.is_undeclared() && self.value.encoding.format == RecordFormat::Json
     }
 
+    /// Returns the word by which messages call it.
+    pub(crate) fn noun(&self) -> String {
+        if self.is_view { "view".to_owned() } else { self.kind.to_string() }
+    }
+
+    /// Returns whether each column of the key is one of the value too.
+    pub(crate) fn repeats_key(&self) -> bool {
+        self.is_view && !self.is_key_implicit
+    }
+
+    /// Returns the position at which the key repeats a column of the value.
+    pub(crate) fn repeated_key(&self, column: &str) -> Option<usize> {
+        self.key.columns.iter().position(|(name, _)| self.repeats_key() && name == column)
+    }
+
+    /// Returns a view as a table that a statement can declare, and any other relation as it is.
+    pub(crate) fn declarable(&self) -> Relation {
+        let mut table = Relation { is_view: false, ..self.clone() };
+        if self.is_view {
+            table.value.columns.retain(|(name, _)| self.repeated_key(name).is_none());
+            [&mut table.key, &mut table.value].into_iter().for_each(PartLayout::make_declarable);
+        }
+        table
+    }
+
+    /// Gives the Avro record of its key the name that ksqlDB gives it: `BIG_ORDERS` has `BigOrdersKey`.
+    pub(crate) fn name_avro_key(&mut self) {
+        let words = self.name.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+        let name: String = words.map(|word| word[..1].to_uppercase() + &word[1..].to_lowercase()).collect();
+        let start = if name.starts_with(|first: char| first.is_ascii_digit()) { "_" } else { "" };
+        if self.key.encoding.format == RecordFormat::Avro {
+            self.key.encoding.full_name.get_or_insert(format!("io.confluent.ksql.avro_schemas.{start}{name}Key"));
+        }
+    }
+
     pub(crate) fn part(&self, part: Part) -> &PartLayout {
         match part {
             Part::Key => &self.key,
@@ -128,8 +166,10 @@ impl Relation {
     /// Returns each column with its type and with the words that say where it is.
     pub(crate) fn described_columns(&self) -> Vec<(&str, SqlType, String)> {
         let key = if self.kind == RelationKind::Table { "PRIMARY KEY" } else { "KEY" };
-        let keys = self.key.columns.iter().map(|(name, of)| (name.as_str(), of.clone(), key.to_owned()));
-        let values = self.value.columns.iter().map(|(name, of)| (name.as_str(), of.clone(), String::new()));
+        let keys = self.key.columns.iter().filter(|_| !self.repeats_key());
+        let keys = keys.map(|(name, of)| (name.as_str(), of.clone(), key.to_owned()));
+        let role = |name| if self.repeated_key(name).is_some() { key.to_owned() } else { String::new() };
+        let values = self.value.columns.iter().map(|(name, of)| (name.as_str(), of.clone(), role(name)));
         let place = |it: &HeaderColumn| {
             it.header.as_ref().map_or("HEADERS".into(), |it| format!("HEADER({})", quoted_text(it)))
         };

@@ -2,15 +2,17 @@
 
 use super::derived::{check_replacement, derived, widen_sums};
 use super::entries::{CatalogEntry, SqlCatalog};
+use super::view::ViewRequest;
 use crate::catalog::{Partitioner, Relation, RelationOptions, check_relation, declared};
 use crate::error::{Checked, SqlError};
+use crate::finite::QuerySources;
 use crate::formats::{RecordFormat, SchemaStore};
 use crate::plan::{GapRule, Purpose, QueryPlan, check_running, plan};
 use crate::settings::{HISTORY, JOIN_WAIT, QuerySettings, SUM_TYPE};
-use crate::stored::{NEWEST_VERSION, QueryChains, StoredQuery, TableHistories};
+use crate::stored::{NEWEST_VERSION, QueryChains, SourceOrigin, StoredQuery, TableHistories};
 use crate::syntax::Statement;
 use crate::syntax::tree::{CreateRelation, DropRelation, Identifier, IfExists, RelationKind, Select, TypeSyntax};
-use crate::types::SqlType;
+use crate::types::{NamedTypes, SqlType};
 use ottla_client::data::Part;
 use std::hash::{BuildHasher, RandomState};
 
@@ -30,6 +32,11 @@ pub(crate) trait TopicCatalog {
     fn shape(&self, topic: &str) -> Checked<Option<TopicShape>>;
 
     fn has_records(&self, topic: &str) -> Checked<bool>;
+
+    /// Returns where an existing topic begins now.
+    fn origin(&self, topic: &str) -> Checked<SourceOrigin>;
+
+    fn now_ms(&self) -> i64;
 
     /// Returns the gaps of the stored tables whose rows reach a topic.
     fn gapped_histories(&self, topic: &str, chains: &QueryChains<'_>) -> TableHistories;
@@ -83,7 +90,10 @@ impl Definer<'_> {
         let Some(mut relation) = self.catalog.find(name)?.and_then(|entry| entry.relation.clone()) else {
             return self.topics.undeclared(name, purpose)?.ok_or_else(|| self.catalog.unknown(name));
         };
-        if self.has_narrow_sums {
+        if purpose == Purpose::Stored && relation.is_view {
+            relation = relation.declarable();
+            check_relation(&relation, name.span)?;
+        } else if self.has_narrow_sums {
             self.narrow(&mut relation, 0);
         }
         let gone = || name.span.error(format!("the topic {} of {name} does not exist", relation.topic));
@@ -133,7 +143,11 @@ impl Definer<'_> {
         match (old, create.if_exists) {
             (Some(old), IfExists::Keep) => return Ok(Definition::unchanged(old)),
             (Some(old), IfExists::Fail) if is_repeated => return Ok(Definition::unchanged(old)),
-            (Some(old), IfExists::Replace) if is_repeated && old.query.is_some() => return self.with_settings(old),
+            (Some(old), IfExists::Replace)
+                if is_repeated && old.query.as_ref().is_some_and(|it| !self.changes_rows(it)) =>
+            {
+                return self.with_settings(old);
+            }
             (Some(_), IfExists::Fail) => {
                 return Err(name
                     .span
@@ -141,7 +155,12 @@ impl Definer<'_> {
             }
             (None, _) | (Some(_), IfExists::Replace) => {}
         }
-        self.or_narrow(|definer| definer.create_anew(statement, create, old))
+        let accepts_loss = RelationOptions::new(&create.properties)?.flag("ACCEPT_LOSS")?;
+        match (create.is_view, accepts_loss) {
+            (true, _) => self.view(&ViewRequest { statement, create, old, accepts_loss: accepts_loss == Some(true) }),
+            (false, Some(_)) => Err(name.span.error("only a view has the option ACCEPT_LOSS")),
+            (false, None) => self.or_narrow(|definer| definer.create_anew(statement, create, old)),
+        }
     }
 
     fn create_anew(
@@ -154,8 +173,20 @@ impl Definer<'_> {
         let topic = match &create.select {
             None => self.declare(create, &mut entry)?,
             Some(select) => {
-                let settings = self.with_sum_type(create, select, old)?;
-                Definer { settings: &settings, ..*self }.derive(statement, create, select, &mut entry)?
+                let planned = |definer: Definer<'_>| {
+                    plan(
+                        select,
+                        definer.sources(select, Purpose::Stored)?,
+                        &self.catalog.types(),
+                        Purpose::Stored,
+                        definer.settings,
+                    )
+                };
+                let derived = self.with_sum_type(create, select, old).and_then(|settings| {
+                    Definer { settings: &settings, ..*self }.derive(statement, create, select, &mut entry)
+                });
+                derived
+                    .map_err(|error| if planned(*self).is_err() { self.with_view_hint(error, select) } else { error })?
             }
         };
         if let Some(old) = old {
@@ -173,8 +204,11 @@ impl Definer<'_> {
         if lead_ms(&same.entry) != lead_ms(old) {
             return Err(SqlError::new(format!("a query keeps its {}; DROP it, and create it anew", JOIN_WAIT.name)));
         }
-        if let Some(query) =
-            same.entry.query.as_mut().filter(|_| self.settings.is_set(&SUM_TYPE) && old.relation.is_some())
+        if let Some(query) = same
+            .entry
+            .query
+            .as_mut()
+            .filter(|it| it.view.is_none() && self.settings.is_set(&SUM_TYPE) && old.relation.is_some())
         {
             widen_sums(query)?;
         }
@@ -271,7 +305,7 @@ impl Definer<'_> {
     }
 
     /// Sets the partitions of a relation, and returns its topic if that has to be created.
-    fn missing_topic(
+    pub(super) fn missing_topic(
         &self,
         relation: &mut Relation,
         options: RelationOptions<'_>,
@@ -312,6 +346,19 @@ impl Definer<'_> {
         sources: Vec<Relation>,
         target: Relation,
     ) -> Checked<StoredQuery> {
+        let query = self.unchecked_query(statement, select, sources, target)?;
+        query.plan()?;
+        self.catalog.chains().check_joined_tables(&query).map(|()| query)
+    }
+
+    /// Returns a query with a new name, without planning it.
+    pub(super) fn unchecked_query(
+        &self,
+        statement: &Statement<'_>,
+        select: &Select,
+        sources: Vec<Relation>,
+        target: Relation,
+    ) -> Checked<StoredQuery> {
         let dead_letters = self.settings.text(&crate::settings::DEAD_LETTERS);
         if let Some(source) =
             sources.iter().find(|source| [&target.topic, dead_letters].contains(&source.topic.as_str()))
@@ -327,7 +374,7 @@ impl Definer<'_> {
         if statement.is_joined_later && !settings.is_set(&HISTORY) {
             settings.set(HISTORY.name, Some("true"))?;
         }
-        let query = StoredQuery {
+        Ok(StoredQuery {
             name: format!("sql-{stem}-{:08x}", RandomState::new().hash_one(0) as u32),
             text: statement.part(select.span).to_owned(),
             select: select.clone(),
@@ -338,15 +385,16 @@ impl Definer<'_> {
             version: NEWEST_VERSION,
             input_delay_ms: 0,
             is_having_replaced: false,
-        };
-        query.plan()?;
-        self.catalog.chains().check_joined_tables(&query).map(|()| query)
+            view: None,
+        })
     }
 
     /// Returns the stream or table into which a statement may insert.
     pub(crate) fn writable(&self, name: &Identifier) -> Checked<Relation> {
         let target = self.catalog.relation(name)?;
-        if target.is_read_only || !target.headers.is_empty() {
+        if target.is_view {
+            return Err(name.span.error(format!("{name} is a view, so only its query writes it")));
+        } else if target.is_read_only || !target.headers.is_empty() {
             return Err(name
                 .span
                 .error(format!("{name} is a SOURCE or has columns of headers, so it can only be read")));
@@ -416,8 +464,8 @@ impl Definer<'_> {
         let others = || self.catalog.entries().filter(|other| other.key() != entry.key());
         let queries = others().filter_map(|other| other.query.as_ref());
         let mut users = queries.filter(|query| query.sources.iter().chain([&query.target]).any(is_lost));
-        let fault = if relation.kind != drop.kind {
-            format!("{name} is a {}", relation.kind)
+        let fault = if relation.kind != drop.kind || relation.is_view != drop.is_view {
+            format!("{name} is a {}", relation.noun())
         } else if let Some(query) = users.next() {
             format!("the query {} uses {name}; first DROP its result, or TERMINATE it", query.name)
         } else if let Some(other) = others().filter_map(|other| other.relation.as_ref()).find(|other| is_lost(other)) {
@@ -428,6 +476,28 @@ impl Definer<'_> {
             return Ok(Some(entry));
         };
         Err(name.span.error(fault))
+    }
+}
+
+impl QuerySources for Definer<'_> {
+    fn relation(&self, name: &Identifier) -> Checked<Relation> {
+        self.source(name, Purpose::Bare)
+    }
+
+    fn types(&self) -> NamedTypes {
+        self.catalog.types()
+    }
+
+    fn settings(&self) -> &QuerySettings {
+        self.settings
+    }
+
+    fn with_gaps(&self, plan: QueryPlan, select: &Select) -> QueryPlan {
+        Definer::with_gaps(self, plan, select)
+    }
+
+    fn is_hidden_table(&self, topic: &str) -> bool {
+        self.topics.is_hidden_table(topic)
     }
 }
 
@@ -458,6 +528,7 @@ impl CatalogEntry {
     pub(crate) fn register_schemas(&mut self, schemas: &dyn SchemaStore) -> Checked<()> {
         let Some(query) = &mut self.query else { return Ok(()) };
         query.target.register_schemas(schemas)?;
+        query.view.iter_mut().for_each(|view| view.target.clone_from(&query.target));
         self.relation = self.relation.as_ref().map(|_| query.target.clone());
         Ok(())
     }

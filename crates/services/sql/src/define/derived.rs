@@ -37,6 +37,7 @@ pub(super) fn derived(
             .map_or_else(|| format!("{}{name}", settings.text(&TOPIC_PREFIX)), str::to_owned),
         kind: create.kind,
         is_read_only: false,
+        is_view: false,
         partitions: 0,
         key: layout(Part::Key, &plan.keys, source, options, settings)?,
         value: layout(Part::Value, &values, source, options, settings)?,
@@ -53,9 +54,7 @@ pub(super) fn derived(
         // The bytes of a key that nobody has declared stay as they are, whatever FORMAT says.
         relation.key = source.key.clone();
     }
-    if relation.key.encoding.format == RecordFormat::Avro && relation.key.encoding.full_name.is_none() {
-        relation.key.encoding.full_name = Some(avro_key_name(&relation.name));
-    }
+    relation.name_avro_key();
     relation.time = options.time_column(&Vec::from_iter(relation.columns()))?;
     check_relation(&relation, span).map(|()| relation)
 }
@@ -139,14 +138,6 @@ fn layout(
     fitting.unwrap_or_else(|| with_format(RecordFormat::Json))
 }
 
-/// Returns the name that ksqlDB gives to the Avro record of a key: `BIG_ORDERS` has `BigOrdersKey`.
-fn avro_key_name(relation: &str) -> String {
-    let words = relation.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    let name: String = words.map(|word| word[..1].to_uppercase() + &word[1..].to_lowercase()).collect();
-    let start = if name.starts_with(|first: char| first.is_ascii_digit()) { "_" } else { "" };
-    format!("io.confluent.ksql.avro_schemas.{start}{name}Key")
-}
-
 /// Checks that the records and the state of `old` stay right under `new`. The new query then gets the name, and so the offsets
 /// and the state, of the old one.
 pub(super) fn check_replacement(old: &CatalogEntry, new: &mut CatalogEntry) -> Checked<()> {
@@ -155,7 +146,7 @@ pub(super) fn check_replacement(old: &CatalogEntry, new: &mut CatalogEntry) -> C
     let formats = |it: &Relation| {
         [&it.key, &it.value].map(|it| (it.encoding.format, it.encoding.is_wrapped, it.encoding.delimiter))
     };
-    if before.kind != after.kind || before.topic != after.topic {
+    if before.noun() != after.noun() || before.topic != after.topic {
         return refusal("change the kind or the topic");
     }
     match (&old.query, &mut new.query) {

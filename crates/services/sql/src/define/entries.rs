@@ -1,7 +1,8 @@
 //! All that statements have defined, and its records in the catalog topic.
 //!
 //! The key of a record is `relation NAME`, `type NAME` or `insert QUERY`. Its value is JSON: `statement` is what was typed,
-//! `definition` is a statement that needs no registry and no setting, and `query` is the config of the connector.
+//! `definition` is a statement that needs no registry and no setting, and `query` is the config of the connector. A view has
+//! `view` instead of `definition`, because no statement can declare all its types.
 //! [`EndedQueries`] has the records `delay TOPIC`.
 
 use crate::catalog::{Relation, declared};
@@ -41,8 +42,12 @@ impl CatalogEntry {
 
     pub(crate) fn json(&self) -> String {
         let of_type = self.named_type.as_ref().map(|(name, of)| format!("CREATE TYPE {} AS {of}", quoted_name(name)));
-        let definition = self.relation.as_ref().map(Relation::definition).or(of_type);
-        json!({ "statement": self.statement, "definition": definition, "query": self.query.as_ref().map(StoredQuery::config) }).to_string()
+        let definition = self.relation.iter().filter(|it| !it.is_view).map(Relation::definition).chain(of_type).next();
+        let mut entry = json!({ "statement": self.statement, "definition": definition, "query": self.query.as_ref().map(StoredQuery::config) });
+        if let Some(view) = self.relation.as_ref().filter(|relation| relation.is_view) {
+            entry["view"] = json!(view);
+        }
+        entry.to_string()
     }
 
     pub(crate) fn of_json(bytes: &[u8]) -> Checked<CatalogEntry> {
@@ -50,7 +55,8 @@ impl CatalogEntry {
         let statement = json["statement"].as_str().ok_or_else(|| SqlError::new("it has no statement"))?.to_owned();
         let config = serde_json::from_value::<Option<_>>(json["query"].clone()).map_err(SqlError::new)?;
         let query = config.as_ref().map(StoredQuery::of_config).transpose()?;
-        let mut entry = CatalogEntry { statement, query, ..CatalogEntry::default() };
+        let relation = serde_json::from_value(json["view"].clone()).map_err(SqlError::new)?;
+        let mut entry = CatalogEntry { statement, relation, query, named_type: None };
         for definition in parse(json["definition"].as_str().unwrap_or_default())? {
             let none = NamedTypes::new();
             match definition.tree {
@@ -108,7 +114,10 @@ impl SqlCatalog {
     }
 
     pub(crate) fn chains(&self) -> QueryChains<'_> {
-        QueryChains { queries: self.queries().map(|(_, query)| query).collect(), ended: &self.ended }
+        QueryChains {
+            queries: self.queries().map(|(_, query)| query).filter(|query| query.view.is_none()).collect(),
+            ended: &self.ended,
+        }
     }
 
     pub(crate) fn types(&self) -> NamedTypes {

@@ -21,8 +21,8 @@ pub(crate) struct BindingRules<'a> {
     pub(crate) has_ksqldb_nulls: bool,
     /// Whether texts that may be JSON or strings pass, so that a query of an earlier version goes on.
     pub(crate) admits_mixed_json: bool,
-    /// The value of `NOW()` in a `SELECT` that ends. In other queries, each call reads the clock.
-    pub(crate) now_ms: Option<i64>,
+    /// What `NOW()` is in a `SELECT` that ends, or in a view. In other queries, each call reads the clock.
+    pub(crate) now: Option<&'a Operator>,
     /// Present if the operators of a `SELECT` that ends compute the term.
     pub(crate) finite: Option<&'a dyn SubqueryPlanner>,
     /// Present if a source may have columns that come from samples.
@@ -85,6 +85,7 @@ impl<'a> Binder<'a> {
         if bound.of.is_too_large() {
             return Err(term.span.error("the type of this expression has too many levels or parts"));
         }
+        self.note_text(&bound);
         if !self.rules.is_transient {
             bound.cut_to_ms();
         }

@@ -36,9 +36,14 @@ impl Binder<'_> {
                 let arguments = self.arguments(function, terms)?;
                 Ok(self.null_if_empty(self.applied_aggregate(function, arguments, span)?))
             }
-            FunctionBody::Strict(_) | FunctionBody::Lenient(_) | FunctionBody::Rows(_) => match self.rules.now_ms {
-                Some(ms) if function.name == "NOW" && terms.is_empty() => {
-                    Ok(Expression::leaf(Operator::Constant(Value::Timestamp(ms)), SqlType::Timestamp, span))
+            FunctionBody::Strict(_) | FunctionBody::Lenient(_) | FunctionBody::Rows(_) => match self.rules.now {
+                Some(now) if terms.is_empty() && ["NOW", "UNIX_TIMESTAMP", "UNIX_DATE"].contains(&function.name) => {
+                    let now = Expression::leaf(now.clone(), SqlType::Timestamp, span);
+                    match function.name {
+                        "NOW" => Ok(now),
+                        "UNIX_DATE" => self.applied(function, vec![now.cast_to(&SqlType::Date)], span),
+                        _ => self.applied(function, vec![now], span),
+                    }
                 }
                 _ if name.name() == "TO_JSON" && terms.len() == 1 => {
                     let value = self.bind(&terms[0])?;

@@ -142,6 +142,10 @@ impl Expression {
             Operator::In | Operator::InSorted => truth(self.is_listed(bindings)?),
             Operator::NullAsFalse => Value::Boolean(*operand(0)? == Value::Boolean(true)),
             Operator::Subquery(result) => result.value(all()?)?,
+            Operator::Outcome => match &*operand(0)? {
+                Value::Struct(only) => only.first().cloned().unwrap_or_default(),
+                why => return Err(bad(why.as_str().unwrap_or_default())),
+            },
             Operator::Like(escape) => {
                 let (text, pattern) = (operand(0)?, operand(1)?);
                 let texts = text.as_str().zip(pattern.as_str());
@@ -173,7 +177,9 @@ impl Expression {
             | Operator::Case
             | Operator::SortableTime
             | Operator::CaseOf => self.owned(bindings)?,
-            Operator::WindowBound(_) | Operator::Over(..) => unreachable!("the planner replaces these by columns"),
+            Operator::WindowBound(_) | Operator::Now | Operator::Over(..) => {
+                unreachable!("the planner replaces these by columns")
+            }
         })
     }
 

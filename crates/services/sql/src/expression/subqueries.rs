@@ -106,8 +106,11 @@ impl SubqueryResult {
     }
 
     /// Returns the value of the expression with these operands.
-    pub(super) fn value(&self, mut operands: Vec<Value>) -> Computed<Value> {
-        let rows = self.rows.get().expect("a subquery runs before the query around it");
+    pub(super) fn value(&self, operands: Vec<Value>) -> Computed<Value> {
+        self.value_in(self.rows.get().expect("a subquery runs before the query around it"), operands)
+    }
+
+    pub(crate) fn value_in(&self, rows: &SubqueryRows, mut operands: Vec<Value>) -> Computed<Value> {
         if let SubqueryUse::Any(comparison) = self.usage {
             let members = rows.members.get(&RowKey(operands.drain(..self.keys).collect()));
             return Ok(members

@@ -60,6 +60,10 @@ pub(crate) enum Operator {
     TextDifference,
     /// For `IN`, the operand is the value that is looked for.
     Subquery(Arc<SubqueryResult>),
+    /// `NOW()` in a view. Its planner replaces it by a column.
+    Now,
+    /// What a view has computed ahead for a subquery: a struct with the value, or the text of the error.
+    Outcome,
     /// The operands are the keys of `PARTITION BY`, those of `ORDER BY`, and the arguments. The planner replaces it by a column.
     Over(Arc<CallSite>, Box<OverClause>),
 }

@@ -15,6 +15,15 @@ pub(crate) struct NameUses {
     pub(crate) outer: BTreeSet<String>,
     /// The divisions of integers that are computed from the columns of an undeclared source.
     pub(crate) integer_divisions: usize,
+    /// The texts that are made of such integers.
+    integer_texts: usize,
+}
+
+impl NameUses {
+    /// Returns the number of expressions that give a whole number another result once its column has fractions.
+    pub(crate) fn of_integers(&self) -> usize {
+        self.integer_divisions + self.integer_texts
+    }
 }
 
 fn is_integer(of: &SqlType) -> bool {
@@ -31,6 +40,15 @@ impl Binder<'_> {
     pub(super) fn note_division(&self, quotient: &Expression) {
         let is_doubtful = is_integer(&quotient.of) && self.has_sampled_integer(quotient);
         self.note(|uses| uses.integer_divisions += usize::from(is_doubtful));
+    }
+
+    /// The operand of a concatenation has a cast around it.
+    pub(super) fn note_text(&self, text: &Expression) {
+        let is_doubtful = |number: &Expression| is_integer(&number.of) && self.has_sampled_integer(number);
+        let casts = text.operands.iter().filter(|operand| operand.operator == Operator::Cast && operand.of.is_text());
+        if text.of.is_text() && text.operands.iter().chain(casts.flat_map(|cast| &cast.operands)).any(is_doubtful) {
+            self.note(|uses| uses.integer_texts += 1);
+        }
     }
 
     /// The column of a query counts too, because that query may read an undeclared topic.

@@ -13,7 +13,7 @@ const CONSTANT_BYTES_MAX: usize = 1 << 10;
 
 impl Expression {
     /// Returns whether it reads the clock or chance, as only a call without arguments does.
-    pub(super) fn is_volatile(&self) -> bool {
+    pub(crate) fn is_volatile(&self) -> bool {
         let is_volatile = |part: &Expression| part.site().is_some() && part.operands.is_empty() && !part.is_aggregate();
         self.find(&is_volatile).is_some()
     }
@@ -23,6 +23,7 @@ impl Expression {
         let is_safe = match &self.operator {
             Operator::Constant(_)
             | Operator::Column(_)
+            | Operator::Now
             | Operator::Field(_)
             | Operator::Subscript
             | Operator::Comparison(_)
@@ -48,7 +49,7 @@ impl Expression {
         is_safe && self.operands.iter().all(Expression::is_safe)
     }
 
-    pub(super) fn is_within(&self, positions: &Range<usize>) -> bool {
+    pub(crate) fn is_within(&self, positions: &Range<usize>) -> bool {
         self.find(&|part| part.column().is_some_and(|at| !positions.contains(&at))).is_none()
     }
 
@@ -61,7 +62,7 @@ impl Expression {
         1 + self.operands.iter().map(Expression::parts).sum::<usize>()
     }
 
-    pub(super) fn constant(&self) -> Option<&Value> {
+    pub(crate) fn constant(&self) -> Option<&Value> {
         if let Operator::Constant(value) = &self.operator { Some(value) } else { None }
     }
 

@@ -12,19 +12,19 @@ use std::sync::Arc;
 /// The plan of a statement.
 pub(crate) struct FiniteStatement {
     /// The subqueries of its expressions. Each stands behind those that it needs.
-    pub(super) subqueries: Vec<(RowOperator, Arc<SubqueryResult>)>,
+    pub(crate) subqueries: Vec<(RowOperator, Arc<SubqueryResult>)>,
     pub(crate) query: FiniteQuery,
 }
 
 pub(crate) struct FiniteQuery {
     pub(crate) columns: Vec<ResultColumn>,
     /// The names by which a query around it knows its columns.
-    pub(super) plain_names: Vec<String>,
-    pub(super) rows: RowOperator,
+    pub(crate) plain_names: Vec<String>,
+    pub(crate) rows: RowOperator,
 }
 
 #[derive(Clone)]
-pub(super) enum RowOperator {
+pub(crate) enum RowOperator {
     /// One row without values.
     One,
     Scan(Box<TopicScan>),
@@ -41,13 +41,13 @@ pub(super) enum RowOperator {
 
 /// Reads each record of a stream, or the last one of each key.
 #[derive(Clone)]
-pub(super) struct TopicScan {
-    pub(super) source: PlannedSource,
-    pub(super) bounds: RecordBounds,
+pub(crate) struct TopicScan {
+    pub(crate) source: PlannedSource,
+    pub(crate) bounds: RecordBounds,
     /// Whether a record without a key is an error. Among the changes of a database, it may stand for `TRUNCATE`.
-    pub(super) needs_keys: bool,
+    pub(crate) needs_keys: bool,
     /// A table need not keep a row for which one of these is false or null.
-    pub(super) prefilter: Vec<Expression>,
+    pub(crate) prefilter: Vec<Expression>,
 }
 
 /// The records that can meet a condition. A reader may also return others.
@@ -67,17 +67,17 @@ pub(crate) struct SelectedKey {
 }
 
 #[derive(Clone)]
-pub(super) struct HashJoin {
-    pub(super) kind: JoinKind,
+pub(crate) struct HashJoin {
+    pub(crate) kind: JoinKind,
     /// The expressions that must be equal, each of the row of its own side.
-    pub(super) keys: [Vec<Expression>; 2],
+    pub(crate) keys: [Vec<Expression>; 2],
     /// The rest of `ON`, of the joined row.
-    pub(super) conditions: Vec<Expression>,
-    pub(super) widths: [usize; 2],
+    pub(crate) conditions: Vec<Expression>,
+    pub(crate) widths: [usize; 2],
 }
 
 #[derive(Clone)]
-pub(super) enum RowStep {
+pub(crate) enum RowStep {
     /// Computes its tests in their order, up to the first that is not true.
     Filter(Vec<Expression>),
     /// Like `Filter`, but a row passes a test that fails. The same test follows later, and reports that error if the row gets there.
@@ -106,33 +106,33 @@ impl Default for RecordBounds {
 }
 
 impl TopicScan {
-    pub(super) fn of(source: PlannedSource) -> TopicScan {
+    pub(crate) fn of(source: PlannedSource) -> TopicScan {
         TopicScan { source, bounds: RecordBounds::default(), needs_keys: false, prefilter: Vec::new() }
     }
 
-    pub(super) fn is_of_table(&self) -> bool {
+    pub(crate) fn is_of_table(&self) -> bool {
         self.source.is_present || self.source.relation.kind == RelationKind::Table
     }
 }
 
 impl HashJoin {
     /// Returns the positions of the left and of the right values in the joined row.
-    pub(super) fn sides(&self) -> [Range<usize>; 2] {
+    pub(crate) fn sides(&self) -> [Range<usize>; 2] {
         [0..self.widths[0], self.widths[0]..self.widths[0] + self.widths[1]]
     }
 
     /// Returns whether the rows of the left (0) or the right (1) side stay without a partner.
-    pub(super) fn keeps(&self, side: usize) -> bool {
+    pub(crate) fn keeps(&self, side: usize) -> bool {
         self.kind == JoinKind::Outer || self.kind == [JoinKind::Left, JoinKind::Right][side]
     }
 
-    pub(super) fn add_keys(&mut self, pair: [Expression; 2]) {
+    pub(crate) fn add_keys(&mut self, pair: [Expression; 2]) {
         self.keys.iter_mut().zip(pair).for_each(|(keys, key)| keys.push(key));
     }
 }
 
 impl RowStep {
-    pub(super) fn expressions(&self) -> Vec<&Expression> {
+    pub(crate) fn expressions(&self) -> Vec<&Expression> {
         match self {
             RowStep::Filter(all) | RowStep::Prefilter(all) | RowStep::Explode(all) | RowStep::Over(all) => {
                 all.iter().collect()
@@ -143,7 +143,7 @@ impl RowStep {
         }
     }
 
-    pub(super) fn expressions_mut(&mut self) -> Vec<&mut Expression> {
+    pub(crate) fn expressions_mut(&mut self) -> Vec<&mut Expression> {
         match self {
             RowStep::Filter(all) | RowStep::Prefilter(all) | RowStep::Explode(all) | RowStep::Over(all) => {
                 all.iter_mut().collect()
@@ -156,7 +156,7 @@ impl RowStep {
 }
 
 impl RowOperator {
-    pub(super) fn filtered(self, tests: Vec<Expression>) -> RowOperator {
+    pub(crate) fn filtered(self, tests: Vec<Expression>) -> RowOperator {
         match self {
             _ if tests.is_empty() => self,
             RowOperator::Step(input, RowStep::Filter(earlier)) => {
@@ -167,7 +167,7 @@ impl RowOperator {
     }
 
     /// Returns each pair of rows.
-    pub(super) fn paired(self, right: RowOperator, kind: JoinKind) -> RowOperator {
+    pub(crate) fn paired(self, right: RowOperator, kind: JoinKind) -> RowOperator {
         let widths = [self.width(), right.width()];
         RowOperator::Join(
             [self, right].into(),
@@ -175,19 +175,19 @@ impl RowOperator {
         )
     }
 
-    pub(super) fn then(self, step: RowStep) -> RowOperator {
+    pub(crate) fn then(self, step: RowStep) -> RowOperator {
         RowOperator::Step(self.into(), step)
     }
 
     /// Returns rows with the values of these expressions.
-    pub(super) fn with_values(self, values: impl IntoIterator<Item = Expression>) -> RowOperator {
+    pub(crate) fn with_values(self, values: impl IntoIterator<Item = Expression>) -> RowOperator {
         self.then(RowStep::Project(
             values.into_iter().map(|value| OutputColumn { name: String::new(), value }).collect(),
         ))
     }
 
     /// Returns the number of values in each row.
-    pub(super) fn width(&self) -> usize {
+    pub(crate) fn width(&self) -> usize {
         match self {
             RowOperator::One => 0,
             RowOperator::Scan(scan) => scan.source.fields.len(),
@@ -202,12 +202,12 @@ impl RowOperator {
         }
     }
 
-    pub(super) fn depth(&self) -> usize {
+    pub(crate) fn depth(&self) -> usize {
         1 + self.inputs().into_iter().map(RowOperator::depth).max().unwrap_or(0)
     }
 
     /// Returns a measure of the memory that a copy takes.
-    pub(super) fn parts(&self) -> usize {
+    pub(crate) fn parts(&self) -> usize {
         let own = if self.inputs().is_empty() {
             self.width()
         } else {
@@ -216,12 +216,12 @@ impl RowOperator {
         1 + own + self.inputs().into_iter().map(RowOperator::parts).sum::<usize>()
     }
 
-    pub(super) fn any_expression(&self, is_wanted: &dyn Fn(&Expression) -> bool) -> bool {
+    pub(crate) fn any_expression(&self, is_wanted: &dyn Fn(&Expression) -> bool) -> bool {
         self.expressions().into_iter().any(is_wanted)
             || self.inputs().iter().any(|input| input.any_expression(is_wanted))
     }
 
-    fn expressions(&self) -> Vec<&Expression> {
+    pub(crate) fn expressions(&self) -> Vec<&Expression> {
         match self {
             RowOperator::Topology(plan, _) => {
                 plan.outputs.iter().map(|output| &output.value).chain(&plan.filter).collect()
@@ -234,7 +234,7 @@ impl RowOperator {
         }
     }
 
-    fn inputs(&self) -> Vec<&RowOperator> {
+    pub(crate) fn inputs(&self) -> Vec<&RowOperator> {
         match self {
             RowOperator::One | RowOperator::Scan(_) | RowOperator::Topology(..) | RowOperator::TimedJoins(..) => {
                 Vec::new()

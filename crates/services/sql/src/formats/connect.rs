@@ -10,16 +10,19 @@ use std::sync::Arc;
 /// The digits of a decimal whose schema names none, as in Confluent's converters.
 const PRECISION_DEFAULT: u32 = 64;
 
+const MICRO_TIMESTAMP: &str = "io.debezium.time.MicroTimestamp";
+const MICRO_TIME: &str = "io.debezium.time.MicroTime";
+
 /// The names of integers that are times, each with its type and with how many of its units make one of that type.
 const NAMED_TIMES: [(&str, SqlType, i64); 9] = [
     (MICRO_INSTANT, SqlType::Instant, 1000),
     (NANO_INSTANT, SqlType::Instant, 1_000_000),
     ("io.debezium.time.Timestamp", SqlType::LocalTimestamp, 1),
-    ("io.debezium.time.MicroTimestamp", SqlType::LocalTimestamp, 1000),
+    (MICRO_TIMESTAMP, SqlType::LocalTimestamp, 1000),
     ("io.debezium.time.NanoTimestamp", SqlType::LocalTimestamp, 1_000_000),
     ("io.debezium.time.Date", SqlType::Date, 1),
     ("io.debezium.time.Time", SqlType::Time, 1),
-    ("io.debezium.time.MicroTime", SqlType::MicroTime, 1000),
+    (MICRO_TIME, SqlType::MicroTime, 1000),
     ("io.debezium.time.NanoTime", SqlType::MicroTime, 1_000_000),
 ];
 
@@ -102,8 +105,12 @@ pub(super) fn connect_schema(of: &SqlType, name: Option<&str>) -> Schema {
         }
         SqlType::Bytes => Schema::of(Type::Bytes),
         SqlType::Date => Logical::Date.into(),
-        SqlType::Time | SqlType::MicroTime => Logical::Time.into(),
-        SqlType::Timestamp | SqlType::Instant | SqlType::LocalTimestamp => Logical::Timestamp.into(),
+        SqlType::Time => Logical::Time.into(),
+        SqlType::Timestamp => Logical::Timestamp.into(),
+        SqlType::MicroTime => Schema { name: Some(MICRO_TIME.into()), ..Schema::of(Type::Int64) },
+        SqlType::Instant | SqlType::LocalTimestamp => {
+            Schema { name: Some(MICRO_TIMESTAMP.into()), ..Schema::of(Type::Int64) }
+        }
         SqlType::Decimal { precision, scale } => {
             let mut schema = Schema::from(Logical::Decimal(scale.cast_signed()));
             schema.parameters.push((PRECISION.to_owned(), precision.to_string()));
@@ -186,6 +193,7 @@ pub(super) fn import(value: Value, schema: Option<&Schema>, to: &SqlType) -> Com
 fn import_single(value: Value, to: &SqlType) -> Computed<Value> {
     let converted = match (&value, to) {
         (Value::String(_), _) if to.is_text() => return Ok(value),
+        (Value::Decimal(ms), _) if to.has_micros() && ms.scale() == 3 => return Ok(value),
         (Value::Null, _) | (Value::Boolean(_), SqlType::Boolean) | (Value::Bytes(_), SqlType::Bytes) => {
             return Ok(value);
         }
@@ -263,6 +271,9 @@ pub(super) fn export(value: Value, of: &SqlType, to: &Schema) -> Computed<Value>
         (value, _, Type::Float32) => narrow(as_double(&value).map(|number| Value::Float32(number as f32)))?,
         (value, _, kind) => match named_time(to) {
             None => import_single(value, &sql_type(to).declarable())?,
+            Some((_, 1000)) if of.has_micros() => {
+                narrow(time::micros(&value).and_then(|it| it.try_into().ok()).map(Value::Int64))?
+            }
             Some((own, per_ms)) => {
                 let (value, per_ms) =
                     if of.is_temporal() { (import_single(value, &own.declarable())?, per_ms) } else { (value, 1) };

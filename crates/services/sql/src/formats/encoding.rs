@@ -14,10 +14,10 @@ use std::sync::Arc;
 /// The name that ksqlDB gives to Avro records. A subject that ksqlDB has written accepts no other name.
 const AVRO_NAME: &str = "io.confluent.ksql.avro_schemas.KsqlDataSourceSchema";
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum RecordFormat {
     Json,
-    /// JSON in an envelope with its schema. It is only read.
+    /// JSON in an envelope with its schema.
     ConnectJson,
     Avro,
     Protobuf,
@@ -32,14 +32,14 @@ pub(crate) enum RecordFormat {
 }
 
 /// How a Protobuf schema tells null from 0.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum ProtobufNulls {
     Optional,
     Wrapper,
 }
 
 /// Which members of plain JSON a column reads.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum NameCase {
     /// The column was inferred, so it has the name of its member.
     Exact,
@@ -54,7 +54,7 @@ impl NameCase {
     }
 }
 
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct PartEncoding {
     pub(crate) format: RecordFormat,
     /// Whether the columns are the fields of a record. Otherwise the only column is the whole key or value.
@@ -69,7 +69,7 @@ pub(crate) struct PartEncoding {
 }
 
 /// The columns of a key or a value, with their encoding.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct PartLayout {
     pub(crate) encoding: PartEncoding,
     pub(crate) columns: Vec<(String, SqlType)>,
@@ -193,11 +193,20 @@ impl PartLayout {
         self.columns.iter_mut().for_each(|(_, of)| *of = of.with_leaves(&declarable));
     }
 
+    /// Returns the layout in which it is written. Where no schema can name the unit of a time, microseconds need a text.
+    pub(super) fn written(&self) -> PartLayout {
+        let has_units = matches!(self.encoding.format, RecordFormat::Avro | RecordFormat::ConnectJson);
+        let written = |of: &SqlType| if of.has_micros() && !has_units { SqlType::String } else { of.clone() };
+        let columns = self.columns.iter().map(|(name, of)| (name.clone(), of.with_leaves(&written))).collect();
+        PartLayout { encoding: self.encoding.clone(), columns }
+    }
+
     /// Returns the schema that holds exactly these columns.
     pub(crate) fn definition(&self) -> Result<Definition, CodecError> {
         let PartEncoding { format, full_name, .. } = &self.encoding;
         let is_avro = *format == RecordFormat::Avro;
-        let mut schema = connect_schema(&self.whole_type(), is_avro.then(|| full_name.as_deref().unwrap_or(AVRO_NAME)));
+        let mut schema =
+            connect_schema(&self.written().whole_type(), is_avro.then(|| full_name.as_deref().unwrap_or(AVRO_NAME)));
         schema.is_optional = false;
         schema.name = schema.name.or(full_name.as_deref().filter(|_| self.encoding.is_wrapped).map(Arc::from));
         Ok(self.encoding.payload_format(false)?.define(&schema)?)

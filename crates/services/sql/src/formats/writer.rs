@@ -6,7 +6,7 @@ use super::fields::FieldMatch;
 use super::objects::ObjectWriter;
 use super::registry::{CodecError, SchemaStore, parsed};
 use super::{delimited, kafka};
-use crate::types::{SqlType, bad};
+use crate::types::{SqlType, bad, cast};
 use ottla_client::data::Part;
 use ottla_connector::convert::payload::PayloadWriter;
 use ottla_connector::data::json::{Format, in_field};
@@ -20,6 +20,10 @@ pub(crate) struct PartWriter {
     /// The type of the whole key or value.
     of: SqlType,
     has_decimals: bool,
+    /// The types of the columns, if some are written as others.
+    unwritten: Option<Vec<SqlType>>,
+    /// What stands before the payload in an envelope.
+    envelope: Option<Vec<u8>>,
     /// The schema that the bytes follow.
     schema: Arc<Schema>,
     payload: Option<Box<dyn PayloadWriter>>,
@@ -36,11 +40,11 @@ impl PartWriter {
         layout: &PartLayout,
         schemas: &dyn SchemaStore,
     ) -> Result<PartWriter, CodecError> {
+        let written = layout.written();
+        let unwritten = (written != *layout).then(|| layout.columns.iter().map(|(_, of)| of.clone()).collect());
+        let layout = &written;
         let of = layout.whole_type();
         let encoding = &layout.encoding;
-        if encoding.format == RecordFormat::ConnectJson {
-            return Err(bad("the format CONNECT_JSON can only be read").into());
-        }
         let mut schema = Arc::new(connect_schema(&of, None));
         let mut payload = None;
         if !layout.columns.is_empty() && (encoding.format.has_registry() || encoding.format.is_always_wrapped()) {
@@ -58,7 +62,22 @@ impl PartWriter {
         let fields = FieldMatch::of(&schema, &layout.columns).filter(|_| encoding.is_wrapped && payload.is_some());
         let members =
             (encoding.is_wrapped && encoding.format == RecordFormat::Json).then(|| ObjectWriter::new(&schema));
-        Ok(PartWriter { layout: layout.clone(), of, has_decimals, schema, payload, fields, members })
+        let mut envelope = (encoding.format == RecordFormat::ConnectJson).then(|| br#"{"schema":"#.to_vec());
+        if let Some(start) = &mut envelope {
+            Format::PLAIN.write_schema(&schema, start)?;
+            start.extend(br#","payload":"#);
+        }
+        Ok(PartWriter {
+            layout: layout.clone(),
+            of,
+            has_decimals,
+            unwritten,
+            envelope,
+            schema,
+            payload,
+            fields,
+            members,
+        })
     }
 
     /// Returns the bytes of a value for each column, or None if they stand for null.
@@ -74,6 +93,9 @@ impl PartWriter {
             return Ok(None);
         }
         let mut values = Cow::Borrowed(values);
+        for (at, from) in self.unwritten.iter().flatten().enumerate() {
+            values.to_mut()[at] = cast(&values[at], from, &columns[at].1)?;
+        }
         if self.has_decimals {
             // A sum or a rounded number may have outgrown its type, and no reader would accept it.
             for (value, (name, of)) in values.to_mut().iter_mut().zip(columns) {
@@ -97,6 +119,12 @@ impl PartWriter {
                 out.drain(..usize::from(encoding.format == RecordFormat::PlainProtobuf));
             }
             (None, Some(members)) => members.write(&self.schema, &values, &mut out)?,
+            (None, None) if let Some(start) = &self.envelope => {
+                let whole = if encoding.is_wrapped { Value::Struct(values.to_vec()) } else { last.clone() };
+                out.extend(start);
+                Format::PLAIN.write(Some(&self.schema), &export(whole, &self.of, &self.schema)?, &mut out)?;
+                out.push(b'}');
+            }
             (None, None) if encoding.format == RecordFormat::Delimited => {
                 out = delimited::line(&values, encoding.delimiter).into()
             }

@@ -65,7 +65,8 @@ pub static SUBJECTS: [(&str, &[SqlFunction]); 13] = [
 ];
 
 /// Functions of other databases, each with what to do instead.
-const UNSUPPORTED: [(&str, &str); 1] = [("STRFTIME", "use TO_CHAR or FORMAT_TIMESTAMP")];
+const UNSUPPORTED: [(&str, &str); 2] =
+    [("STRFTIME", "use TO_CHAR or FORMAT_TIMESTAMP"), ("TUMBLE", "group by DATE_BIN")];
 
 /// The names that PostgreSQL and DuckDB have for functions, each with its name here.
 const SYNONYMS: [(&str, &str); 32] = [

@@ -155,10 +155,11 @@ fn all_fields(relation: &Relation) -> Vec<(String, SqlType, SourceField)> {
     let has_times = relation.is_inferred();
     let text = if has_times { SqlType::TimeText } else { SqlType::String };
     let is_raw = relation.is_key_implicit && relation.key.encoding.format == RecordFormat::Kafka;
-    let keys = relation.key.columns.iter().enumerate().map(|(at, (name, of))| match of {
-        SqlType::Bytes if is_raw => (name.clone(), text.clone(), SourceField::KeyText),
-        _ => (name.clone(), of.clone(), SourceField::Key(at)),
-    });
+    let keys =
+        relation.key.columns.iter().enumerate().filter(|_| !relation.repeats_key()).map(|(at, (name, of))| match of {
+            SqlType::Bytes if is_raw => (name.clone(), text.clone(), SourceField::KeyText),
+            _ => (name.clone(), of.clone(), SourceField::Key(at)),
+        });
     let pseudo = [
         (SqlType::BigInt, SourceField::Time),
         (SqlType::Integer, SourceField::Partition),
@@ -173,7 +174,10 @@ fn all_fields(relation: &Relation) -> Vec<(String, SqlType, SourceField)> {
         relation.value.columns.iter().enumerate().map(|(at, (name, of))| match relation.json_columns.contains(name) {
             true if is_plain_json => (name.clone(), SqlType::JsonOrText { has_times: false }, SourceField::Value(at)),
             true => (name.clone(), SqlType::Json { has_times: false }, SourceField::Value(at)),
-            false => (name.clone(), of.clone().computed_from([&text]), SourceField::Value(at)),
+            false => {
+                let field = relation.repeated_key(name).map_or(SourceField::Value(at), SourceField::Key);
+                (name.clone(), of.clone().computed_from([&text]), field)
+            }
         });
     let headers = relation.headers.iter().map(|it| (it.name.clone(), it.of(), SourceField::Header(it.header.clone())));
     let raw = [

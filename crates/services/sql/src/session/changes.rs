@@ -13,7 +13,7 @@ use crate::catalog::Relation;
 use crate::define::{CatalogEntry, Definition, MissingTopic, TopicCatalog};
 use crate::error::{Checked, SqlError};
 use crate::settings::{DEAD_LETTERS, OFFSET_RESET};
-use crate::stored::{REGISTRY_URL, STATEMENTS, StoredQuery, group_of};
+use crate::stored::{REGISTRY_URL, StoredQuery, group_of};
 use crate::syntax::tree::{DropRelation, Identifier, QueryAction, RelationKind};
 use crate::topology::TargetFraming;
 use ottla_client::admin::Operation;
@@ -45,7 +45,7 @@ impl SqlSession {
             let running = self.connect.call(Method::GET, &query.name, "/config", None)?;
             is_missing = running.is_none();
             // A session may have been killed between its change of the catalog and that of the connector.
-            is_outdated = running.is_none_or(|config| config[STATEMENTS] != query.config()[STATEMENTS]);
+            is_outdated = running.is_none_or(|config| !query.is_run_by(&config));
         }
         if let Some(old) =
             definition.replaced.as_ref().and_then(|old| old.relation.as_ref()).filter(|_| !definition.is_unchanged())
@@ -56,7 +56,7 @@ impl SqlSession {
             out.done(&format!("The {title} exists already."));
             return Ok(());
         }
-        if let (Some(query), None) = (&definition.entry.query, &definition.replaced) {
+        if let (Some(query @ StoredQuery { view: None, .. }), None) = (&definition.entry.query, &definition.replaced) {
             self.check_backlog(query, &snapshot.catalog.chains())?;
         }
         let has_records = |topic: &str| self.topics.has_records(topic).unwrap_or(true);
@@ -74,7 +74,16 @@ impl SqlSession {
         }
         self.warn_of(&definition, out);
         warnings.iter().flatten().chain(&narrow_readers).for_each(|warning| out.warn(warning));
-        let verb = if definition.replaced.is_some() && !is_missing { "Replaced" } else { "Created" };
+        let verb = match definition.replaced.as_ref().filter(|_| !is_missing) {
+            None => "Created",
+            Some(old)
+                if old.statement == definition.entry.statement
+                    && computation(old) != computation(&definition.entry) =>
+            {
+                "Refreshed"
+            }
+            Some(_) => "Replaced",
+        };
         let topic =
             definition.entry.relation.map(|relation| format!(" on the topic {}", relation.topic)).unwrap_or_default();
         out.done(&format!("{verb} the {title}{topic}."));
@@ -129,6 +138,10 @@ impl SqlSession {
         self.topics.write_catalog(snapshot, &entry.key(), Some(&entry.json()))?;
         created.has_entry = true;
         let Some(query) = &entry.query else { return Ok(()) };
+        if let Some(view) = &query.view {
+            self.put_connector(query)?;
+            return self.await_rows(query, view, definition.replaced.is_none(), out);
+        }
         if query.settings.is(&OFFSET_RESET, "latest") && definition.replaced.is_none() {
             self.begin_at_ends(query, snapshot, out)?;
         }
@@ -242,7 +255,11 @@ impl SqlSession {
         out: &mut dyn ResultSink,
     ) -> Checked<()> {
         let Some((entry, relation)) = entry.and_then(|entry| Some((entry, entry.relation.as_ref()?))) else {
-            out.done(&format!("There is no {} {}.", drop.kind, drop.name));
+            out.done(&format!(
+                "There is no {} {}.",
+                if drop.is_view { "view".to_owned() } else { drop.kind.to_string() },
+                drop.name
+            ));
             return Ok(());
         };
         let topic = &relation.topic;
@@ -319,9 +336,13 @@ fn parts_with_schemas(relation: &Relation) -> impl Iterator<Item = Part> {
     [Part::Key, Part::Value].into_iter().filter(has_schema)
 }
 
+fn computation(entry: &CatalogEntry) -> Option<i64> {
+    Some(entry.query.as_ref()?.view.as_ref()?.computation)
+}
+
 fn title(entry: &CatalogEntry) -> String {
     match (&entry.relation, &entry.query) {
-        (Some(relation), _) => format!("{} {}", relation.kind, relation.name),
+        (Some(relation), _) => format!("{} {}", relation.noun(), relation.name),
         (None, Some(query)) => format!("query {}", query.name),
         (None, None) => entry.key(),
     }

@@ -5,6 +5,7 @@ use super::topics::ClusterTopics;
 use super::workers::ConnectApi;
 use crate::bare::ResultSink;
 use crate::budget::{MemoryLimits, QueryBudget};
+use crate::catalog::RelationOptions;
 use crate::define::{Definer, SqlCatalog};
 use crate::error::{Checked, SqlError};
 use crate::formats::RemoteSchemas;
@@ -79,6 +80,14 @@ impl SqlSession {
         let definer = self.definer(catalog);
         match &statement.tree {
             StatementTree::Select(select) => self.select(definer, select, out),
+            StatementTree::Create(create) if create.is_view => {
+                self.define(self.searched(|| definer.create(statement, create))?, &mut snapshot, out)
+            }
+            StatementTree::Refresh(name, options) => self.define(
+                self.searched(|| definer.refresh(name, RelationOptions::new(options)?))?,
+                &mut snapshot,
+                out,
+            ),
             StatementTree::Create(create) => self.define(definer.create(statement, create)?, &mut snapshot, out),
             StatementTree::InsertSelect { target, select } => {
                 self.define(definer.insert_select(statement, target, select)?, &mut snapshot, out)

@@ -1,8 +1,10 @@
 //! A bare `SELECT` with `EMIT CHANGES`. It reads the stored records of its topics, and then follows them.
 
 use super::dispatch::SqlSession;
-use super::records::{ClusterRecords, as_fetched};
-use crate::bare::{BareQuery, CheckedSchemas, FetchedRecord, RecordDoubts, ResultSink, ResumedResult, changed_rows};
+use super::records::ClusterRecords;
+use crate::bare::{
+    BareQuery, CheckedSchemas, FetchedRecord, RecordDoubts, ResultSink, ResumedResult, as_fetched, changed_rows,
+};
 use crate::budget::QueryBudget;
 use crate::catalog::Relation;
 use crate::error::{Checked, SqlError};
@@ -184,7 +186,7 @@ impl FollowingQuery<'_> {
         let uses = RefCell::default();
         let plan = self.session.following_plan(self.select, sources, self.types, &uses)?;
         let plan = QueryPlan { gaps: self.query.plan.gaps.clone(), ..plan };
-        let changes_rows = uses.borrow().integer_divisions < self.doubts.uses.integer_divisions;
+        let changes_rows = uses.borrow().of_integers() < self.doubts.uses.of_integers();
         if changes_rows && self.out.has_rows() {
             return Err(changed_rows().into());
         }

@@ -11,6 +11,7 @@ use crate::plan::{Purpose, reachable_columns};
 use crate::settings::SETTINGS;
 use crate::stored::{StoredQuery, group_of};
 use crate::syntax::tree::{Identifier, ShowSubject};
+use crate::view::ViewClock;
 use ottla_client::admin::Topics;
 use ottla_client::{Lag, Wait};
 use ottla_connector::Value;
@@ -33,6 +34,8 @@ pub struct QueryStatus {
     pub note: String,
     /// The offsets of its sources that it has not processed. None before its first commit, or if they cannot be read.
     pub lag: Option<i64>,
+    /// For a materialized view, a line for each operator with the state that it keeps. A view has no picture.
+    pub view_plan: Option<String>,
 }
 
 /// Returns the entries of the queries that a name means: that of a query, that of its result, or `ALL`.
@@ -63,8 +66,8 @@ impl SqlSession {
         let catalog = self.topics.read_catalog()?.catalog;
         let (_, query) = catalog
             .queries()
-            .find(|(_, query)| query.name == name)
-            .ok_or_else(|| SqlError::new(format!("there is no query {name}")))?;
+            .find(|(_, query)| query.name == name && query.view.is_none())
+            .ok_or_else(|| SqlError::new(format!("there is no query {name} with a picture")))?;
         Ok(query.topology(self.topics.schemas.clone())?.svg())
     }
 
@@ -87,6 +90,7 @@ impl SqlSession {
                 note: if state == "MISSING" { "Repeat its statement to start it.".to_owned() } else { trace },
                 state,
                 lag: self.lag(query),
+                view_plan: view_plan(query),
             }
         };
         queries.map(status).collect()
@@ -99,14 +103,15 @@ impl SqlSession {
 
     pub(super) fn show(&self, listed: ShowSubject, catalog: &SqlCatalog, out: &mut dyn ResultSink) -> Checked<()> {
         match listed {
-            ShowSubject::Relations(kind) => {
+            ShowSubject::Relations(_) | ShowSubject::Views => {
+                let noun = if let ShowSubject::Relations(kind) = listed { kind.to_string() } else { "view".to_owned() };
                 let row = |it: &Relation| {
                     [&it.name, &it.topic, it.key.encoding.format.name(), it.value.encoding.format.name()]
                         .map(text)
                         .into()
                 };
-                let names = [&kind.to_string().to_uppercase(), "TOPIC", "KEY_FORMAT", "VALUE_FORMAT"];
-                list(out, &names, catalog.relations().filter(|relation| relation.kind == kind).map(row));
+                let names = [&noun.to_uppercase(), "TOPIC", "KEY_FORMAT", "VALUE_FORMAT"];
+                list(out, &names, catalog.relations().filter(|relation| relation.noun() == noun).map(row));
             }
             ShowSubject::Queries => {
                 let row = |it: QueryStatus| {
@@ -166,11 +171,22 @@ impl SqlSession {
                 lines.push(format!("The query {name} is {state}, and its lag is {lag}. {note}"));
             }
             lines.extend(query.settings.statements().chain(query.sources.iter().map(Relation::definition)));
-            lines.extend([String::new(), query.topology(self.topics.schemas.clone())?.describe()]);
+            lines.extend([
+                String::new(),
+                view_plan(query)
+                    .map_or_else(|| Checked::Ok(query.topology(self.topics.schemas.clone())?.describe()), Ok)?,
+            ]);
             out.done(lines.join("\n").trim_end());
         }
         Ok(())
     }
+}
+
+fn view_plan(query: &StoredQuery) -> Option<String> {
+    query.view.as_ref()?;
+    let key = Vec::from_iter(query.target.key.columns.iter().map(|(name, _)| name.as_str())).join(", ");
+    let lines = query.view_plan(ViewClock::default()).map_or_else(|why| vec![why.to_string()], |plan| plan.lines);
+    Some(format!("write {} by ({key}): keeps each row\n{}", query.target.topic, lines.join("\n")))
 }
 
 pub(super) fn describe(definer: Definer<'_>, name: &Identifier, out: &mut dyn ResultSink) -> Checked<()> {

@@ -14,6 +14,7 @@ mod samples;
 mod select;
 mod terminate;
 mod topics;
+mod views;
 mod warnings;
 mod workers;
 

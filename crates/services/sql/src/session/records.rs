@@ -2,14 +2,13 @@
 
 use super::by_key::KeyRead;
 use super::topics::{ClusterTopics, unreadable};
-use crate::bare::{ColumnTimes, FetchedRecord};
+use crate::bare::{ColumnTimes, as_fetched};
 use crate::error::Checked;
 use crate::finite::{EarlyEnd, Flow, ReadEvent, RecordBounds, SelectedKey, TopicRecords};
 use ottla_client::Record;
 use ottla_client::admin::TopicDescription;
 use ottla_search::ordered::{Merge, Step};
 use ottla_search::{Cursor, Start};
-use ottla_streams::Header;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -131,21 +130,4 @@ impl TopicRecords for ClusterRecords<'_> {
         }
         flow
     }
-}
-
-/// Passes a record to `take`. The library drops a record without a timestamp, so such a record gets the time 0.
-pub(super) fn as_fetched<T>(record: &Record<'_>, take: impl FnOnce(FetchedRecord<'_>) -> T) -> T {
-    let header = |it: ottla_wire::batch::Header<'_>| Header {
-        name: String::from_utf8_lossy(it.key).into(),
-        value: it.value.map(bytes::Bytes::copy_from_slice),
-    };
-    take(FetchedRecord {
-        topic: record.topic,
-        partition: record.partition,
-        offset: record.offset,
-        timestamp: record.timestamp.max(0),
-        key: &record.key,
-        value: &record.value,
-        headers: &record.headers.iter().map(header).collect(),
-    })
 }

@@ -9,14 +9,15 @@ use crate::error::{Checked, SqlError, UnknownName, suggestion};
 use crate::expression::NameUses;
 use crate::formats::{SchemaHeaders, Widening};
 use crate::plan::Purpose;
-use crate::stored::{QueryChains, TableHistories, unknown_gaps};
+use crate::stored::{QueryChains, SourceOrigin, TableHistories, unknown_gaps};
 use crate::syntax::tree::Identifier;
 use crate::types::SqlType;
-use ottla_client::admin::TopicDescription;
+use ottla_client::admin::{ClusterId, Configs, TopicDescription};
 use ottla_client::data::Part;
 use ottla_client::{Record, Wait};
 use ottla_search::Cursor;
 use ottla_search::display::Mask;
+use ottla_wire::ErrorCode;
 use std::cell::RefCell;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,7 +77,7 @@ impl ClusterTopics {
         }
     }
 
-    fn with_remark(&self, error: SqlError) -> SqlError {
+    pub(super) fn with_remark(&self, error: SqlError) -> SqlError {
         let StatementSamples { empty, topics, .. } = &*self.samples.borrow();
         match (empty.first(), topics.iter().find(|(_, topic)| topic.searched_bytes < usize::MAX)) {
             (Some(topic), _) => error.with_remark_on_name(&format!(
@@ -186,6 +187,27 @@ impl TopicCatalog for ClusterTopics {
 
     fn has_records(&self, topic: &str) -> Checked<bool> {
         self.describe(topic)?.map_or(Ok(false), |topic| Ok(!self.offsets(&topic)?.wanted.is_empty()))
+    }
+
+    /// A topic whose settings the login may not see may be compacted.
+    fn origin(&self, topic: &str) -> Checked<SourceOrigin> {
+        let description = self.existing(topic)?;
+        let admin = self.client.admin();
+        let policy = match admin.describe(Configs::topic(topic)).wait() {
+            Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => None,
+            settings => settings?.into_iter().find(|it| it.name == "cleanup.policy").and_then(|it| it.value),
+        };
+        let starts = self.offsets(&description)?.wanted.0.into_iter().map(|(partition, log)| (partition, log.start));
+        Ok(SourceOrigin {
+            cluster_id: admin.describe(ClusterId).wait()?,
+            topic_id: description.id.to_string(),
+            starts: starts.filter(|(_, start)| *start > 0).collect(),
+            is_compacted: policy.is_none_or(|policy| policy.contains("compact")),
+        })
+    }
+
+    fn now_ms(&self) -> i64 {
+        self.client.host().clock.wall().0
     }
 
     fn gapped_histories(&self, topic: &str, chains: &QueryChains<'_>) -> TableHistories {

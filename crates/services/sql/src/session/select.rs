@@ -91,6 +91,7 @@ impl SqlSession {
         let uses = RefCell::default();
         if select.emit.is_some() {
             let plan = definer.with_gaps(self.first_following_plan(definer, select, &uses)?, select);
+            self.warn_of_views(plan.sources.iter().map(|it| it.relation.clone()).collect(), definer.catalog, out);
             return self.follow(select, (plan, uses.take()), &definer.catalog.types(), out);
         }
         let by_key = |key: &SelectedKey| self.key_read(key, definer.catalog);
@@ -101,9 +102,13 @@ impl SqlSession {
             skips: self.settings.is(&TOLERANCE, "all"),
         };
         // A subquery can meet a field that no sample has. It runs before the first row is shown.
+        let mut planner = self.finite_planner(definer, select, &uses)?;
+        self.warn_of_views(planner.sources().into_iter().map(|(.., source)| source).collect(), definer.catalog, out);
         loop {
-            match run.select(&self.finite_planner(definer, select, &uses)?, select, out) {
-                Err(error) if self.topics.search(&NameUses::default(), error.unknown_name)? => {}
+            match run.select(&planner, select, out) {
+                Err(error) if self.topics.search(&NameUses::default(), error.unknown_name)? => {
+                    planner = self.finite_planner(definer, select, &uses)?;
+                }
                 outcome => return outcome,
             }
         }

@@ -23,7 +23,7 @@ impl SqlSession {
     ) -> Checked<()> {
         let group = group_of(&query.name);
         // A login that may not describe these topics would not find them, and nobody would ever delete them.
-        for topic in query.topology(self.topics.schemas.clone())?.changelogs(&group) {
+        for topic in query.changelogs(self.topics.schemas.clone())? {
             if self.topics.describe(&topic)?.is_some() {
                 self.topics.check_right(&topic, Operation::Delete)?;
             }
@@ -32,7 +32,9 @@ impl SqlSession {
         let has_failed = self.connect.state(&query.name)?.state == "FAILED";
         self.connect.call(Method::DELETE, &query.name, "", None)?;
         let emptied = self.empty_group(&group, has_failed);
-        self.topics.keep_ended(snapshot, query, out)?;
+        if query.view.is_none() {
+            self.topics.keep_ended(snapshot, query, out)?;
+        }
         if let Err(why) = emptied.and_then(|()| self.delete_state(&group)) {
             out.warn(&format!("The query has ended, but its group {group} and the topics that begin with that name may be left: {why}."));
         }

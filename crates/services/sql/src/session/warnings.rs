@@ -6,12 +6,16 @@ use crate::catalog::Relation;
 use crate::define::{Definition, MissingTopic, SqlCatalog};
 use crate::plan::QueryPlan;
 use crate::syntax::tree::RelationKind;
+use crate::view::ViewClock;
 
 impl SqlSession {
     pub(super) fn warn_of(&self, definition: &Definition, out: &mut dyn ResultSink) {
         warn_of_retention(definition, out);
         warn_of_having(definition, out);
         match (&definition.entry.query, &definition.entry.relation) {
+            (Some(query), _) if let Ok(plan) = query.view_plan(ViewClock::default()) => {
+                plan.warnings.iter().for_each(|warning| out.warn(warning));
+            }
             (Some(query), _)
                 if query.target.kind == RelationKind::Table && query.plan().is_ok_and(QueryPlan::reads_clock) =>
             {
@@ -41,7 +45,7 @@ impl SqlSession {
 }
 
 fn warn_of_having(Definition { entry, replaced, .. }: &Definition, out: &mut dyn ResultSink) {
-    let old = replaced.as_ref().and_then(|old| old.query.as_ref());
+    let old = replaced.as_ref().and_then(|old| old.query.as_ref()).filter(|old| old.view.is_none());
     if old.zip(entry.query.as_ref()).is_some_and(|(old, new)| old.select.having != new.select.having) {
         out.warn("The new HAVING applies to each group at its next change. Until then, the table keeps the group's present row.");
     }

@@ -1,8 +1,10 @@
 //! The class of connectors that runs stored queries.
 
 use super::follower::CatalogReaders;
-use super::query::{CONNECTOR_CLASS, HAVING_REPLACED, INPUT_DELAY, STATEMENTS, StoredQuery, VERSION};
+use super::query::{CONNECTOR_CLASS, HAVING_REPLACED, INPUT_DELAY, STATEMENTS, StoredQuery, VERSION, VIEW};
 use super::task::QueryApplication;
+use super::view::ViewApplication;
+use crate::view::ViewClock;
 use ottla_connector::plugin::{Code, Instance, OffsetCopy, Opened, PluginType, SinkGroup};
 use ottla_connector::{About, Connector, Done, Fault, Kind, Properties, Setting, TopicPartition};
 use ottla_host::BoxFuture;
@@ -21,6 +23,8 @@ const ROWS: &[Setting] = &[
         .doc("How long after their time rows come from outer joins in earlier queries. `CREATE … AS` writes it."),
     Setting::new(HAVING_REPLACED, Kind::Boolean, "false")
         .doc("Whether the result may have rows that have passed another `HAVING`. `OR REPLACE` writes it."),
+    Setting::new(VIEW, Kind::String, "")
+        .doc("For a materialized view, its sources, its result and the start of its computation as JSON. `CREATE` and `REFRESH` write it."),
     REGISTRY_URL,
 ];
 
@@ -52,9 +56,15 @@ impl Code for QueryCode {
                 return Err(Fault::stuck("transforms do not apply to a query; change its SELECT instead"));
             }
             let query = StoredQuery::of_config(config).map_err(Fault::stuck)?;
-            query.plan().map_err(|why| Fault::stuck(format!("{STATEMENTS} cannot be planned: {why}")))?;
-            let is_exactly_once = query.settings.is(&crate::settings::GUARANTEE, "exactly_once_v2");
+            let unplanned = |why| Fault::stuck(format!("{STATEMENTS} cannot be planned: {why}"));
             let registry_url = config.get(REGISTRY_URL.name).cloned();
+            if query.view.is_some() {
+                query.view_plan(ViewClock::default()).map_err(unplanned)?;
+                let instance = Instance::Application(Box::new(ViewApplication { query, registry_url }));
+                return Ok(Opened { instance, is_exactly_once: true });
+            }
+            query.plan().map_err(unplanned)?;
+            let is_exactly_once = query.settings.is(&crate::settings::GUARANTEE, "exactly_once_v2");
             let application = QueryApplication { query, registry_url, catalogs: self.catalogs.clone() };
             Ok(Opened { instance: Instance::Application(Box::new(application)), is_exactly_once })
         })

@@ -187,7 +187,8 @@ impl CatalogImage {
             let entry = String::from_utf8_lossy(key);
             tracing::warn!(%entry, %error, "a query in the catalog cannot be read, so later queries do not wait for it");
         };
-        match config.and_then(|config| StoredQuery::of_config(&config).inspect_err(warn).ok()) {
+        let query = config.and_then(|config| StoredQuery::of_config(&config).inspect_err(warn).ok());
+        match query.filter(|query| query.view.is_none()) {
             Some(query) => self.queries.insert(key.to_vec(), Arc::new(query)),
             None => self.queries.remove(key),
         };

@@ -35,8 +35,10 @@ impl TableKeys {
             matches!(of, SqlType::String | SqlType::Integer | SqlType::BigInt | SqlType::Boolean)
         };
         let is_keyed = relation.kind == RelationKind::Table && !relation.is_key_implicit && !layout.columns.is_empty();
+        // Only its own query writes a view, so even an envelope has one spelling.
+        let is_own_envelope = relation.is_view && format == RecordFormat::ConnectJson;
         if !is_keyed
-            || !matches!(format, RecordFormat::Kafka | RecordFormat::Json)
+            || !matches!(format, RecordFormat::Kafka | RecordFormat::Json) && !is_own_envelope
             || !layout.columns.iter().all(is_exact)
         {
             return None;

@@ -11,8 +11,10 @@ mod instance;
 mod keys;
 mod note;
 mod query;
+mod registry;
 mod remedy;
 mod task;
+mod view;
 mod warnings;
 
 pub(crate) use chain::QueryChains;
@@ -24,4 +26,5 @@ pub(crate) use gaps::{TableHistories, unknown_gaps};
 pub(crate) use indexer::INDEXING_TASK;
 pub(crate) use keys::{KeyLocation, TableKeys};
 pub use query::CONNECTOR_CLASS;
-pub(crate) use query::{NEWEST_VERSION, STATEMENTS, SUM_PRECISION, StoredQuery, group_of};
+pub(crate) use query::{NEWEST_VERSION, SUM_PRECISION, StoredQuery, group_of};
+pub(crate) use view::{SourceOrigin, ViewDefinition, ViewStatus};

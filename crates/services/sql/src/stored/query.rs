@@ -1,5 +1,6 @@
 //! A stored query, and its form as the config of a connector.
 
+use super::view::{ViewDefinition, changelog_of_view};
 use crate::catalog::{Relation, declared};
 use crate::error::{Checked, SqlError};
 use crate::expression::BindingRules;
@@ -10,7 +11,8 @@ use crate::syntax::tree::{Select, StatementTree};
 use crate::syntax::{parse, quoted_name};
 use crate::topology::{Surroundings, TaskAdditions, stored_topology};
 use crate::types::{NamedTypes, SqlType};
-use ottla_connector::Properties;
+use crate::view::{ViewClock, ViewEngine, ViewPlan, ViewRows, ViewStore};
+use ottla_connector::{Done, Fault, Properties};
 use ottla_streams::{Decision, Topology};
 use std::sync::Arc;
 
@@ -21,6 +23,8 @@ pub const CONNECTOR_CLASS: &str = "SqlQuery";
 pub(super) const VERSION: &str = "sql.version";
 /// The version of a new query.
 pub(crate) const NEWEST_VERSION: u8 = VERSION_WITH_PROGRESS;
+/// The version of a view, which no earlier release takes for another query.
+const VERSION_OF_VIEWS: u8 = 5;
 /// Before it, a query may run on a worker that knows neither a progress topic nor stamps in Base64,
 /// and a long window has ksqlDB's default grace.
 pub(super) const VERSION_WITH_PROGRESS: u8 = 4;
@@ -28,7 +32,8 @@ pub(super) const VERSION_WITH_PROGRESS: u8 = 4;
 pub(super) const VERSION_WITH_TIMELY_JOINS: u8 = 3;
 /// A query of version 1 has the plan of this one. It gets stamps at its next start.
 pub(super) const VERSION_WITH_STAMPS: u8 = 2;
-pub(crate) const STATEMENTS: &str = "sql.statements";
+pub(super) const STATEMENTS: &str = "sql.statements";
+pub(super) const VIEW: &str = "sql.view";
 pub(super) const INPUT_DELAY: &str = "sql.input.delay.ms";
 pub(super) const HAVING_REPLACED: &str = "sql.having.replaced";
 
@@ -55,6 +60,8 @@ pub(crate) struct StoredQuery {
     pub(crate) input_delay_ms: i64,
     /// Whether the result may have rows that have passed another `HAVING`.
     pub(crate) is_having_replaced: bool,
+    /// A materialized view has no topology, and is no part of a chain.
+    pub(crate) view: Option<ViewDefinition>,
 }
 
 /// Returns the consumer group of a query. It is also the start of the names of its internal topics.
@@ -68,10 +75,13 @@ impl StoredQuery {
         let types = self.types.iter().filter(|(name, _)| is_used(name));
         let mut statements: Vec<String> = self.settings.statements().collect();
         statements.extend(types.map(|(name, of)| format!("CREATE TYPE {} AS {of}", quoted_name(name))));
-        statements.extend(self.sources.iter().chain([&self.target]).map(Relation::definition));
+        let sources = self.sources.iter().filter(|_| self.view.is_none());
+        statements.extend(sources.chain([&self.target]).map(Relation::definition));
         statements.push(self.text.clone());
         // Connect would replace `${…}` in a literal by the value of a config provider.
-        let statements = serde_json::Value::from(statements).to_string().replace('$', "\\u0024");
+        let text = |json: serde_json::Value| json.to_string().replace('$', "\\u0024");
+        let statements = text(statements.into());
+        let view = self.view.as_ref().map(|view| text(serde_json::json!(view))).unwrap_or_default();
         let topics: Vec<&str> = self.sources.iter().map(|source| source.topic.as_str()).collect();
         let version = self.version.to_string();
         let own = [
@@ -79,6 +89,7 @@ impl StoredQuery {
             ("connector.class", CONNECTOR_CLASS),
             (VERSION, &version),
             (STATEMENTS, &statements),
+            (VIEW, &view),
         ];
         let of_worker = OF_WORKER.map(|row| (row.name, self.settings.text(row)));
         let delay = if self.input_delay_ms > 0 { self.input_delay_ms.to_string() } else { String::new() };
@@ -92,7 +103,7 @@ impl StoredQuery {
 
     pub(crate) fn of_config(config: &Properties) -> Checked<StoredQuery> {
         let setting = |name: &str| config.get(name).map_or("", |value| value.trim());
-        let Ok(version @ 1..=NEWEST_VERSION) = setting(VERSION).parse() else {
+        let Ok(version @ 1..=VERSION_OF_VIEWS) = setting(VERSION).parse() else {
             return Err(SqlError::new(format!(
                 "{VERSION}={} is unknown to this release; upgrade it",
                 setting(VERSION)
@@ -100,8 +111,10 @@ impl StoredQuery {
         };
         let damaged = |why: &dyn std::fmt::Display| SqlError::new(format!("{STATEMENTS} cannot be used: {why}"));
         let statements: Vec<String> = serde_json::from_str(setting(STATEMENTS)).map_err(|why| damaged(&why))?;
+        let view = (version == VERSION_OF_VIEWS).then(|| serde_json::from_str(setting(VIEW))).transpose();
+        let view = view.map_err(|why| SqlError::new(format!("{VIEW} cannot be used: {why}")))?;
         let mut query =
-            StoredQuery::of_script(&statements.join(";\n"), setting("name")).map_err(|why| damaged(&why))?;
+            StoredQuery::of_script(&statements.join(";\n"), setting("name"), view).map_err(|why| damaged(&why))?;
         query.version = version.max(VERSION_WITH_STAMPS);
         query.is_having_replaced = setting(HAVING_REPLACED).eq_ignore_ascii_case("true");
         if !setting(INPUT_DELAY).is_empty() {
@@ -115,7 +128,7 @@ impl StoredQuery {
         Ok(query)
     }
 
-    fn of_script(script: &str, name: &str) -> Checked<StoredQuery> {
+    fn of_script(script: &str, name: &str, view: Option<ViewDefinition>) -> Checked<StoredQuery> {
         let mut settings = QuerySettings::of_stored_query();
         let mut types = NamedTypes::new();
         let mut sources = Vec::new();
@@ -125,10 +138,16 @@ impl StoredQuery {
                 StatementTree::CreateType { name, of, .. } => {
                     drop(types.insert(name.name(), SqlType::resolve(of, &types)?))
                 }
+                StatementTree::Create(_) if let Some(view) = &view => {
+                    sources = [view.relations(), vec![view.target.clone()]].concat()
+                }
                 StatementTree::Create(create) => {
                     sources.push(declared(create, &types, &QuerySettings::default(), None)?)
                 }
-                StatementTree::Select(select) if sources.len() == select.sources().count() + 1 => {
+                StatementTree::Select(select)
+                    if sources.len()
+                        == view.as_ref().map_or(select.sources().count(), |it| it.relations().len()) + 1 =>
+                {
                     let target = sources.remove(sources.len() - 1);
                     let (name, text) = (name.to_owned(), statement.text().to_owned());
                     return Ok(StoredQuery {
@@ -142,6 +161,7 @@ impl StoredQuery {
                         version: NEWEST_VERSION,
                         input_delay_ms: 0,
                         is_having_replaced: false,
+                        view,
                     });
                 }
                 _ => break,
@@ -150,8 +170,46 @@ impl StoredQuery {
         Err(SqlError::new("it must have the definitions of the sources and of the target, and then a SELECT"))
     }
 
+    pub(crate) fn with_view(self, view: ViewDefinition) -> StoredQuery {
+        StoredQuery { view: Some(view), version: VERSION_OF_VIEWS, ..self }
+    }
+
+    /// Returns whether a connector with this config runs the query as it is.
+    pub(crate) fn is_run_by(&self, config: &serde_json::Value) -> bool {
+        let own = self.config();
+        [STATEMENTS, VIEW].iter().all(|name| config[*name].as_str() == own.get(*name).map(String::as_str))
+    }
+
+    pub(crate) fn view_plan(&self, clock: ViewClock) -> Checked<ViewPlan> {
+        let view = self.view.as_ref().ok_or_else(|| SqlError::new(format!("{} is no view", self.target.name)))?;
+        view.plan(&self.select, &self.types, &self.settings, clock)
+    }
+
+    /// Returns the operators of a view over a state, which has reached this clock.
+    pub(crate) fn view_engine<S: ViewStore + 'static>(
+        &self,
+        clock: ViewClock,
+        schemas: Arc<dyn SchemaStore>,
+        rows: ViewRows<S>,
+    ) -> Done<ViewEngine<S>> {
+        ViewEngine::new(self.view_plan(clock).map_err(Fault::stuck)?, &self.target, &self.settings, schemas, rows)
+    }
+
+    /// Returns the topics that have its state.
+    pub(crate) fn changelogs(&self, schemas: Arc<dyn SchemaStore>) -> Checked<Vec<String>> {
+        let group = group_of(&self.name);
+        Ok(if self.view.is_some() {
+            vec![changelog_of_view(&group)]
+        } else {
+            self.topology(schemas)?.changelogs(&group)
+        })
+    }
+
     /// Plans the query as its version does.
     pub(crate) fn unfitted_plan(&self) -> Checked<QueryPlan> {
+        if self.view.is_some() {
+            return Err(SqlError::new(format!("{} is a view, which has no topology", self.target.name)));
+        }
         let rules =
             BindingRules { admits_mixed_json: self.version < VERSION_WITH_TIMELY_JOINS, ..BindingRules::default() };
         let mut plan = plan_by(&self.select, self.sources.clone(), &self.types, rules, &self.settings)?;
@@ -264,7 +322,8 @@ mod tests {
     fn gap_stops_a_query_of_an_earlier_release_only_if_it_asks_for_that() {
         let rules = |setting: &str| {
             let stream = "CREATE STREAM s (v INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1)";
-            let query = StoredQuery::of_script(&format!("{setting} {stream}; {stream}; SELECT v FROM s"), "q").unwrap();
+            let query =
+                StoredQuery::of_script(&format!("{setting} {stream}; {stream}; SELECT v FROM s"), "q", None).unwrap();
             [2, 3].map(|version| StoredQuery { version, ..query.clone() }.gap_rule())
         };
         assert_eq!(rules(""), [GapRule::Count, GapRule::Fail]);
@@ -278,7 +337,7 @@ mod tests {
             CREATE TABLE r (k STRING PRIMARY KEY, n BIGINT)
               WITH (KAFKA_TOPIC='r', VALUE_FORMAT='JSON', PARTITIONS=1, WINDOW_TYPE='TUMBLING', WINDOW_SIZE='1 DAY');
             SELECT k, COUNT(*) AS n FROM s WINDOW TUMBLING (SIZE 1 DAY) GROUP BY k";
-        let query = StoredQuery::of_script(script, "q").unwrap();
+        let query = StoredQuery::of_script(script, "q", None).unwrap();
         let grace_ms = |version| StoredQuery { version, ..query.clone() }.plan().unwrap().grouping?.grace_ms();
         assert_eq!([3, 4].map(grace_ms), [Some(0), Some(86_400_000)]);
     }

@@ -9,7 +9,8 @@ use super::indexer::start_index;
 use super::instance::QueryInstance;
 use super::note::TaskNote;
 use super::query::{StoredQuery, VERSION_WITH_PROGRESS};
-use crate::formats::{RemoteSchemas, SchemaStore};
+use super::registry::task_schemas;
+use crate::formats::SchemaStore;
 use crate::plan::Grouping;
 use crate::settings::{CACHE, COMMIT_INTERVAL, DEAD_LETTERS, GUARANTEE, IDLE, TOLERANCE};
 use crate::topology::{EarlyRows, NullGroups, TaskAdditions, record_failure};
@@ -17,15 +18,12 @@ use ottla_connector::context::Context;
 use ottla_connector::plugin::{Application, ApplicationTask, RecordCounts, TaskObserver};
 use ottla_connector::{Done, Fault, begin_notice, host};
 use ottla_host::BoxFuture;
-use ottla_schema::client::RegistryClient;
 use ottla_streams::{Decision, Hosting, Running, State, Streams, StreamsError, Topology};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
-
-const REGISTRY_URL: &str = "schema.registry.url";
 
 /// The wait for brokers at the start. The worker then reports the fault, and starts the task again.
 const START_TIMEOUT_MS: u32 = 15_000;
@@ -129,13 +127,7 @@ impl QueryApplication {
     }
 
     fn schemas(&self, task: &ApplicationTask) -> Done<Arc<dyn SchemaStore>> {
-        let mut registry = task.registry.clone();
-        registry.retain(|name, _| name.starts_with("schema.registry.") || name.contains("auth."));
-        if let Some(url) = &self.registry_url {
-            registry.entry(REGISTRY_URL.to_owned()).or_insert_with(|| url.clone());
-        }
-        let client = registry.contains_key(REGISTRY_URL).then(|| RegistryClient::new(&registry)).transpose();
-        Ok(Arc::new(RemoteSchemas { host: host(), client: client.map_err(Fault::stuck)?.map(Arc::new) }))
+        task_schemas(task, self.registry_url.as_deref())
     }
 
     fn with_time(

@@ -10,7 +10,7 @@ pub(super) fn mark_joined_tables(statements: &mut [Statement<'_>]) {
     let mut joined = BTreeSet::new();
     for Statement { tree, is_joined_later, .. } in statements.iter_mut().rev() {
         let (select, is_table) = match &*tree {
-            StatementTree::Create(CreateRelation { kind, name, select: Some(select), .. }) => {
+            StatementTree::Create(CreateRelation { kind, name, select: Some(select), is_view: false, .. }) => {
                 *is_joined_later = joined.remove(&name.typed.to_uppercase()) && *kind == RelationKind::Table;
                 (select, *kind == RelationKind::Table)
             }

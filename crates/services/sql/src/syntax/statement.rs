@@ -14,9 +14,11 @@ const STATEMENT_BYTES_MAX: usize = 256 << 10;
 
 const KINDS: [(&str, RelationKind); 2] = [("STREAM", RelationKind::Stream), ("TABLE", RelationKind::Table)];
 
-const LISTS: [(&str, ShowSubject); 8] = [
+const LISTS: [(&str, ShowSubject); 10] = [
     ("STREAMS", ShowSubject::Relations(RelationKind::Stream)),
     ("TABLES", ShowSubject::Relations(RelationKind::Table)),
+    ("VIEWS", ShowSubject::Views),
+    ("MATERIALIZED VIEWS", ShowSubject::Views),
     ("QUERIES", ShowSubject::Queries),
     ("TOPICS", ShowSubject::Topics),
     ("ALL TOPICS", ShowSubject::Topics),
@@ -29,11 +31,14 @@ const ACTIONS: [(&str, QueryAction); 3] =
     [("PAUSE", QueryAction::Pause), ("RESUME", QueryAction::Resume), ("TERMINATE", QueryAction::Terminate)];
 
 const USE_CONNECTORS: &str = "use ottla connectors";
+const USE_MATERIALIZED: &str = "write MATERIALIZED VIEW";
 
 /// Statements of ksqlDB and of other databases, each with what to do instead.
-const UNSUPPORTED: [(&str, &str); 17] = [
+const UNSUPPORTED: [(&str, &str); 19] = [
     ("CREATE SOURCE CONNECTOR", USE_CONNECTORS),
     ("CREATE SINK CONNECTOR", USE_CONNECTORS),
+    ("CREATE VIEW", USE_MATERIALIZED),
+    ("CREATE OR REPLACE VIEW", USE_MATERIALIZED),
     ("DROP CONNECTOR", USE_CONNECTORS),
     ("DESCRIBE CONNECTOR", USE_CONNECTORS),
     ("SHOW CONNECTORS", USE_CONNECTORS),
@@ -69,7 +74,7 @@ impl<'a> Statement<'a> {
 
     /// Returns whether it can change anything outside of its session.
     pub fn changes_cluster(&self) -> bool {
-        use StatementTree::{Control, Create, CreateType, Drop, DropType, InsertSelect, InsertValues};
+        use StatementTree::{Control, Create, CreateType, Drop, DropType, InsertSelect, InsertValues, Refresh};
         matches!(
             self.tree,
             Create(_)
@@ -78,6 +83,7 @@ impl<'a> Statement<'a> {
                 | DropType { .. }
                 | InsertSelect { .. }
                 | InsertValues(_)
+                | Refresh(..)
                 | Control(..)
         )
     }
@@ -151,12 +157,19 @@ impl SqlParser<'_> {
         } else if self.takes("DROP TYPE") {
             StatementTree::DropType { may_be_missing: self.takes("IF EXISTS"), name: self.identifier()? }
         } else if self.takes("DROP") {
+            let is_view = self.takes("MATERIALIZED VIEW") || self.takes("VIEW");
             StatementTree::Drop(DropRelation {
-                kind: self.relation_kind()?,
+                kind: if is_view { RelationKind::Table } else { self.relation_kind()? },
+                is_view,
                 may_be_missing: self.takes("IF EXISTS"),
                 name: self.topic_like()?,
                 deletes_topic: self.takes("DELETE TOPIC"),
             })
+        } else if self.takes("REFRESH") {
+            self.require("MATERIALIZED VIEW")?;
+            // Readers are never blocked, so PostgreSQL's word for that changes nothing.
+            self.takes("CONCURRENTLY");
+            StatementTree::Refresh(self.topic_like()?, self.properties()?)
         } else if self.takes("INSERT INTO") {
             self.insert()?
         } else if self.takes("SET") {
@@ -176,7 +189,7 @@ impl SqlParser<'_> {
 
     fn inspection(&mut self) -> Checked<StatementTree> {
         let tree = if self.takes("SHOW") || self.takes("LIST") {
-            let expected = "STREAMS, TABLES, QUERIES, TOPICS, TYPES, FUNCTIONS or PROPERTIES";
+            let expected = "STREAMS, TABLES, VIEWS, QUERIES, TOPICS, TYPES, FUNCTIONS or PROPERTIES";
             StatementTree::Show(self.choice(&LISTS).ok_or_else(|| self.expected(expected))?)
         } else if self.takes("DESCRIBE FUNCTION") {
             StatementTree::DescribeFunction(self.identifier()?)
@@ -194,23 +207,35 @@ impl SqlParser<'_> {
     }
 
     fn relation_kind(&mut self) -> Checked<RelationKind> {
-        self.choice(&KINDS).ok_or_else(|| self.expected("STREAM, TABLE or TYPE"))
+        self.choice(&KINDS).ok_or_else(|| self.expected("MATERIALIZED VIEW, STREAM, TABLE or TYPE"))
     }
 
     fn create(&mut self) -> Checked<CreateRelation> {
         let usual = if self.takes("OR REPLACE") { IfExists::Replace } else { IfExists::Fail };
-        let is_read_only = self.takes("SOURCE");
-        let kind = self.relation_kind()?;
+        let is_view = self.takes("MATERIALIZED VIEW");
+        let is_read_only = !is_view && self.takes("SOURCE");
+        let kind = if is_view { RelationKind::Table } else { self.relation_kind()? };
         let if_exists = if self.takes("IF NOT EXISTS") { IfExists::Keep } else { usual };
         let name = self.identifier()?;
         if self.sees(".") || self.sees("-") {
             return Err(self.span().error("a new name needs backticks around it if it has a dot or a hyphen"));
         }
+        if is_view && self.sees("(") {
+            return Err(self.span().error("the columns of a view get their names with AS in its SELECT"));
+        }
         let columns = if self.takes("(") { self.list_until(")", Self::column)? } else { Vec::new() };
-        let properties = if self.takes("WITH (") { self.list_until(")", Self::property)? } else { Vec::new() };
-        let has_query = columns.is_empty() && !is_read_only && self.takes("AS");
+        let properties = self.properties()?;
+        let has_query = if is_view {
+            self.require("AS").map(|()| true)?
+        } else {
+            columns.is_empty() && !is_read_only && self.takes("AS")
+        };
         let select = has_query.then(|| self.select()).transpose()?;
-        Ok(CreateRelation { kind, name, if_exists, is_read_only, columns, properties, select })
+        Ok(CreateRelation { kind, name, if_exists, is_read_only, is_view, columns, properties, select })
+    }
+
+    fn properties(&mut self) -> Checked<Vec<Property>> {
+        if self.takes("WITH (") { self.list_until(")", Self::property) } else { Ok(Vec::new()) }
     }
 
     fn column(&mut self) -> Checked<ColumnSyntax> {

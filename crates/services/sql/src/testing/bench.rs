@@ -1,12 +1,13 @@
 //! Topics, schemas and stored queries in memory. Each change of a table is written.
 
-use crate::catalog::{Partitioner, Relation};
+use super::views::TestView;
+use crate::catalog::{Partitioner, Relation, RelationOptions};
 use crate::define::{Definer, Definition, GivenRow, SqlCatalog, TopicCatalog, TopicShape, given_row};
 use crate::error::{Checked, SqlError};
 use crate::formats::{MemorySchemas, SchemaStore};
 use crate::plan::Purpose;
 use crate::settings::{DEAD_LETTERS, OFFSET_RESET, QuerySettings, TOLERANCE};
-use crate::stored::{QueryChains, StoredQuery, TableHistories, group_of};
+use crate::stored::{QueryChains, SourceOrigin, StoredQuery, TableHistories, group_of};
 use crate::syntax::Statement;
 use crate::syntax::tree::{Identifier, RelationKind, RowSyntax, StatementTree};
 use crate::topology::{RecordReader, RecordWriter, SourceRow, SqlRow, record_failure};
@@ -40,6 +41,9 @@ pub(crate) struct TestBench {
     /// The time of the next row that names none. Without a clock, that time is 0.
     pub(super) clock_ms: Option<i64>,
     running: BTreeMap<String, InProcess>,
+    pub(super) views: BTreeMap<String, TestView>,
+    /// The largest timestamp so far.
+    pub(super) latest_ms: i64,
     /// For each topic, the position in the log at which the next assertion looks for a record.
     asserted: BTreeMap<String, usize>,
 }
@@ -51,6 +55,14 @@ impl TopicCatalog for TestTopics {
 
     fn has_records(&self, _: &str) -> Checked<bool> {
         Ok(false)
+    }
+
+    fn origin(&self, _: &str) -> Checked<SourceOrigin> {
+        Ok(SourceOrigin::default())
+    }
+
+    fn now_ms(&self) -> i64 {
+        0
     }
 
     fn gapped_histories(&self, _: &str, _: &QueryChains<'_>) -> TableHistories {
@@ -69,9 +81,15 @@ impl TestBench {
 
     /// Lets the queries process the rows so far, until their inputs are idle.
     pub(super) fn settle(&mut self) -> Checked<()> {
-        let Some(cluster) = &mut self.cluster else { return Ok(()) };
-        self.topics.log.extend(cluster.settle().map_err(stop_reason)?.ok_or_else(|| SqlError::new(ENDLESS))?);
-        Ok(())
+        while self.topics.log.len() < RECORDS_MAX || self.views.is_empty() {
+            if let Some(cluster) = &mut self.cluster {
+                self.topics.log.extend(cluster.settle().map_err(stop_reason)?.ok_or_else(|| SqlError::new(ENDLESS))?);
+            }
+            if !self.step_views()? {
+                return Ok(());
+            }
+        }
+        Err(SqlError::new(ENDLESS))
     }
 
     /// Starts all queries anew, because each depends on the writers of its sources.
@@ -110,6 +128,9 @@ impl TestBench {
                 }
                 self.define(self.definer().create(statement, create)?)
             }
+            StatementTree::Refresh(name, options) => {
+                self.define(self.definer().refresh(name, RelationOptions::new(options)?)?)
+            }
             StatementTree::InsertSelect { target, select } => {
                 self.define(self.definer().insert_select(statement, target, select)?)
             }
@@ -119,6 +140,7 @@ impl TestBench {
             StatementTree::Drop(drop) => {
                 if let Some(entry) = self.definer().dropped(drop)?.cloned() {
                     self.catalog.apply(&entry.key(), None);
+                    self.views.retain(|name, _| entry.query.as_ref().is_none_or(|query| query.name != *name));
                     entry.query.and_then(|query| self.running.remove(&query.name));
                 }
                 self.follow_catalog()
@@ -131,7 +153,7 @@ impl TestBench {
                 Some(_) => Err(SqlError::new(format!("{name} has a further record"))),
                 None => Ok(()),
             },
-            _ => Err(SqlError::new("a test has only CREATE, DROP, INSERT INTO, SET and ASSERT")),
+            _ => Err(SqlError::new("a test has only CREATE, REFRESH, DROP, INSERT INTO, SET and ASSERT")),
         }
     }
 
@@ -147,6 +169,9 @@ impl TestBench {
         self.catalog.unreadable().next().map_or(Ok(()), |error| Err(error.clone()))?;
         let Some(query) = definition.entry.query else { return Ok(()) };
         let query = StoredQuery::of_config(&query.config())?;
+        if query.view.is_some() {
+            return self.start_view(query);
+        }
         let begins_at_end =
             |source: &&Relation| source.kind == RelationKind::Stream && query.settings.is(&OFFSET_RESET, "latest");
         if let Some(cluster) = &mut self.cluster {
@@ -203,7 +228,9 @@ impl TestBench {
             key: written.key.bytes.map(Bytes::from),
             value: written.value.map(Bytes::from),
             headers: Headers::default(),
-        })
+        })?;
+        // A view commits after each row.
+        if self.views.is_empty() { Ok(()) } else { self.step_views().map(drop) }
     }
 
     /// Appends a record to its topic. Without a cluster, every query processes it and all that follows from it.
@@ -223,6 +250,7 @@ impl TestBench {
                 .iter()
                 .rfind(|other| other.topic == record.topic && other.partition == record.partition);
             record.offset = last.map_or(0, |last| last.offset + 1);
+            self.latest_ms = self.latest_ms.max(record.timestamp);
             self.topics.log.push(record.clone());
             self.cluster.iter_mut().for_each(|cluster| cluster.produce(record.clone()));
             for running in self.running.values_mut() {
@@ -262,7 +290,7 @@ impl TestBench {
 
     /// Compares the columns that the assertion names with those of the next record.
     fn assert(&mut self, row: &RowSyntax, is_deletion: bool) -> Checked<()> {
-        let relation = self.catalog.relation(&row.target)?.clone();
+        let relation = self.catalog.relation(&row.target)?.declarable();
         let GivenRow { key, value, bounds, time } = given_row(row, &relation, &self.catalog.types())?;
         let found =
             self.next_row(&relation)?.ok_or_else(|| SqlError::new(format!("{} has no further record", row.target)))?;

@@ -14,6 +14,8 @@ mod model;
 #[cfg(test)]
 mod queries;
 #[cfg(test)]
+mod random_queries;
+#[cfg(test)]
 mod records;
 #[cfg(test)]
 mod rewrites;
@@ -22,6 +24,9 @@ mod samples;
 mod script;
 #[cfg(test)]
 mod selects;
+#[cfg(test)]
+mod view_judge;
+mod views;
 
 #[cfg(test)]
 pub(crate) use bench::TestBench;

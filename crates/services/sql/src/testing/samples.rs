@@ -28,6 +28,14 @@ impl TopicCatalog for SampledTopic<'_> {
         self.0.topics.has_records(topic)
     }
 
+    fn origin(&self, _: &str) -> Checked<crate::stored::SourceOrigin> {
+        Ok(Default::default())
+    }
+
+    fn now_ms(&self) -> i64 {
+        0
+    }
+
     fn gapped_histories(&self, topic: &str, chains: &QueryChains<'_>) -> TableHistories {
         self.0.topics.gapped_histories(topic, chains)
     }

@@ -16,7 +16,7 @@ use std::cell::RefCell;
 use std::ops::ControlFlow;
 
 /// `NOW()` is 2026-12-23T12:00.
-const NOW_MS: i64 = 1_798_027_200_000;
+pub(super) const NOW_MS: i64 = 1_798_027_200_000;
 
 /// The rows of a bare result.
 #[derive(Default)]

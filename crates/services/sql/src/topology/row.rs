@@ -62,7 +62,7 @@ impl Encode for SqlRow {
             SqlRow::Values(values) => {
                 out.reserve(16 * values.len());
                 out.push(VALUES);
-                write_all(values, out);
+                write_values(values, out);
             }
             SqlRow::Failed(why) => {
                 out.push(FAILED);
@@ -81,10 +81,7 @@ impl Decode<'_> for SqlRow {
     fn decode(at: &Place<'_>, bytes: Option<&[u8]>) -> Result<SqlRow, DataError> {
         let row = match bytes {
             None => Some(SqlRow::Null),
-            Some([VALUES, rest @ ..]) => {
-                let mut reader = RowBytes(rest);
-                reader.all(0).filter(|_| reader.0.is_empty()).map(SqlRow::Values)
-            }
+            Some([VALUES, rest @ ..]) => read_values(rest).map(SqlRow::Values),
             Some([FAILED, why @ ..]) => Some(SqlRow::Failed(String::from_utf8_lossy(why).into_owned())),
             Some(_) => None,
         };
@@ -92,7 +89,13 @@ impl Decode<'_> for SqlRow {
     }
 }
 
-fn write_all(values: &[Value], out: &mut Vec<u8>) {
+/// Reads all bytes that [`write_values`] has written.
+pub(crate) fn read_values(bytes: &[u8]) -> Option<Vec<Value>> {
+    let mut reader = RowBytes(bytes);
+    reader.all(0).filter(|_| reader.0.is_empty())
+}
+
+pub(crate) fn write_values(values: &[Value], out: &mut Vec<u8>) {
     write_long(values.len() as i64, out);
     values.iter().for_each(|value| write(value, out));
 }
@@ -123,7 +126,7 @@ fn write(value: &Value, out: &mut Vec<u8>) {
             write_long(number.scale().into(), out);
             write_bytes(&number.to_bytes(), out);
         }
-        Value::Array(values) | Value::Struct(values) => write_all(values, out),
+        Value::Array(values) | Value::Struct(values) => write_values(values, out),
         Value::Map(entries) => {
             write_long(2 * entries.len() as i64, out);
             entries.iter().flat_map(|(key, value)| [key, value]).for_each(|part| write(part, out));

@@ -142,7 +142,8 @@ impl RecordReader {
             values.resize(self.source.relation.key.columns.len(), Value::Null);
             values.extend(bounds.map(Value::Int64));
         }
-        Ok(SqlRow::key(values))
+        // In a view, the rows whose key is null are a group like any other.
+        Ok(if self.source.relation.is_view { SqlRow::Values(values) } else { SqlRow::key(values) })
     }
 
     fn time_of(&self, key: &SqlRow, values: &[Value]) -> Computed<Option<i64>> {

@@ -53,7 +53,7 @@ const UNSIZED_DECIMAL: SqlType = SqlType::Decimal { precision: 38, scale: 9 };
 pub(crate) type NamedTypes = BTreeMap<String, SqlType>;
 
 /// The type of a column or an expression. Each type also has the value `NULL`.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 #[expect(missing_docs, reason = "the variants are named as in SQL")]
 pub enum SqlType {
     /// The type of the literal `NULL`, which every other type holds.

@@ -1,6 +1,7 @@
 //! The rows of tasks: they are restored before a task runs, followed while another instance runs it, and deleted when nobody needs
 //! them.
 
+mod kept_rows;
 mod key_index;
 mod lineage;
 mod listener;
@@ -9,6 +10,7 @@ mod restore;
 mod standby;
 mod upkeep;
 
+pub use kept_rows::KeptRows;
 pub use key_index::{KeyIndex, KeyOffsets};
 pub(super) use listener::RestoreListener;
 pub use listener::{Restore, RestoreStage};

@@ -38,5 +38,6 @@ fn sales() -> QueryStatus {
         state: "RUNNING".to_owned(),
         note: String::new(),
         lag: Some(12),
+        view_plan: None,
     }
 }

@@ -57,7 +57,7 @@ impl FinitePlanner<'_> {
         }
         let relations = inner.sources().map(|source| self.relation(&source.name)).collect::<Checked<Vec<_>>>()?;
         let rules = BindingRules { is_transient: true, uses: self.uses, ..BindingRules::default() };
-        let planned = |inner: &Select| plan_by(inner, relations.clone(), &self.types, rules, self.definer.settings);
+        let planned = |inner: &Select| plan_by(inner, relations.clone(), &self.types, rules, self.definer.settings());
         let columns = result_columns(&planned(&inner)?.outputs);
         let names: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
         let mut positions = Vec::new();
@@ -136,7 +136,9 @@ fn check_subtotal_marks(grouping: &Grouping) -> Checked<()> {
     let calls = grouping.aggregates.iter().filter(|call| call.site().is_some_and(|site| site.marks_subtotals()));
     let mut arguments = calls.flat_map(|call| call.operands.iter().zip(1..));
     let wrong = arguments.find(|(argument, number)| !grouping.keys.contains(argument) || *number >= i32::BITS);
-    wrong.map_or(Ok(()), |(argument, _)| Err(argument.span.error("GROUPING takes at most 31 keys of GROUP BY")))
+    wrong.map_or(Ok(()), |(argument, _)| {
+        Err(argument.span.error("GROUPING takes only keys of GROUP BY, and at most 31"))
+    })
 }
 
 fn hidden_item(term: &Term, number: usize) -> SelectItem {

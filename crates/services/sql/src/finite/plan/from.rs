@@ -59,6 +59,9 @@ impl FinitePlanner<'_> {
             relations.push(is_topic.then(|| self.relation(&source.name)).transpose()?);
         }
         let by_time = join_by_time(select, &relations);
+        if by_time.is_none() && self.now == Operator::Now {
+            return Ok(None);
+        }
         let relations = relations.into_iter().collect::<Option<Vec<Relation>>>();
         let planned = relations.map(|relations| QueryPlan::of_joins(select, relations, &self.types, self.rules()));
         match (planned, by_time) {
@@ -108,7 +111,7 @@ impl FinitePlanner<'_> {
                 }
                 None => {
                     let relation = self.relation(&source.name)?;
-                    let is_present = source.is_present || self.definer.topics.is_hidden_table(&relation.topic);
+                    let is_present = source.is_present || self.definer.is_hidden_table(&relation.topic);
                     of_topic(relation, &SourceName { is_present, ..source.clone() }, scope)?
                 }
             },

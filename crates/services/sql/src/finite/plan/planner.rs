@@ -3,15 +3,15 @@
 use super::bound::{BoundBlock, WaitingSubquery};
 use crate::bare::ResultColumn;
 use crate::catalog::Relation;
-use crate::define::Definer;
 use crate::error::{Checked, SqlError};
 use crate::expression::{BindingRules, ColumnScope, Expression, NameUses, Operator, SubqueryResult};
 use crate::finite::operators::{FiniteQuery, FiniteStatement, RowOperator};
 use crate::finite::rewrite::rewritten;
-use crate::plan::Purpose;
-use crate::settings::NULLS;
+use crate::plan::QueryPlan;
+use crate::settings::{NULLS, QuerySettings};
 use crate::syntax::tree::{Identifier, Select, SetOperator};
 use crate::types::NamedTypes;
+use ottla_connector::Value;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -20,10 +20,29 @@ use std::sync::Arc;
 /// Each use of a query of `WITH` is a copy, so queries that use each other twice double with each level.
 const COPIED_PARTS_MAX: usize = 100_000;
 
+/// What the names of a statement mean, and its settings.
+pub(crate) trait QuerySources {
+    fn relation(&self, name: &Identifier) -> Checked<Relation>;
+
+    fn types(&self) -> NamedTypes;
+
+    fn settings(&self) -> &QuerySettings;
+
+    /// Adds the times at which the tables of a join lack changes.
+    fn with_gaps(&self, plan: QueryPlan, _: &Select) -> QueryPlan {
+        plan
+    }
+
+    /// Returns whether a topic has the changes of a stored table that the catalog does not show.
+    fn is_hidden_table(&self, _topic: &str) -> bool {
+        false
+    }
+}
+
 pub(crate) struct FinitePlanner<'a> {
-    pub(super) definer: Definer<'a>,
+    pub(super) definer: Box<dyn QuerySources + 'a>,
     pub(super) types: NamedTypes,
-    now_ms: i64,
+    pub(super) now: Operator,
     /// The sources by their names and quotes. Samples are read once, however often a statement names or plans a topic.
     relations: RefCell<BTreeMap<(String, bool), Relation>>,
     /// The queries of `WITH` that are visible, the innermost last.
@@ -37,12 +56,16 @@ pub(crate) struct FinitePlanner<'a> {
 }
 
 impl<'a> FinitePlanner<'a> {
-    pub(crate) fn new(definer: Definer<'a>, now_ms: i64) -> FinitePlanner<'a> {
-        let types = definer.catalog.types();
+    pub(crate) fn new(definer: impl QuerySources + 'a, now_ms: i64) -> FinitePlanner<'a> {
+        FinitePlanner { now: Operator::Constant(Value::Timestamp(now_ms)), ..FinitePlanner::of_view(definer) }
+    }
+
+    /// Returns a planner for which the time is an input.
+    pub(crate) fn of_view(definer: impl QuerySources + 'a) -> FinitePlanner<'a> {
         FinitePlanner {
-            definer,
-            types,
-            now_ms,
+            types: definer.types(),
+            definer: Box::new(definer),
+            now: Operator::Now,
             relations: RefCell::default(),
             named: RefCell::default(),
             subqueries: RefCell::default(),
@@ -80,6 +103,11 @@ impl<'a> FinitePlanner<'a> {
         })
     }
 
+    /// Returns each name of a source so far, whether it has quotes, and what it means.
+    pub(crate) fn sources(&self) -> Vec<(String, bool, Relation)> {
+        self.relations.borrow().iter().map(|((typed, is_quoted), it)| (typed.clone(), *is_quoted, it.clone())).collect()
+    }
+
     pub(super) fn copy(&self, rows: &RowOperator) -> Checked<RowOperator> {
         self.copied_parts.set(self.copied_parts.get() + rows.parts());
         if self.copied_parts.get() > COPIED_PARTS_MAX {
@@ -98,13 +126,13 @@ impl<'a> FinitePlanner<'a> {
     }
 
     pub(super) fn rules(&self) -> BindingRules<'_> {
-        let has_ksqldb_nulls = self.definer.settings.is(&NULLS, "ksqldb");
+        let has_ksqldb_nulls = self.definer.settings().is(&NULLS, "ksqldb");
         BindingRules {
             is_transient: true,
             has_wide_sums: true,
             has_ksqldb_nulls,
             admits_mixed_json: false,
-            now_ms: Some(self.now_ms),
+            now: Some(&self.now),
             finite: Some(self),
             uses: self.uses,
         }
@@ -115,7 +143,7 @@ impl<'a> FinitePlanner<'a> {
         if let Some(known) = self.relations.borrow().get(&key) {
             return Ok(known.clone());
         }
-        let relation = self.definer.source(name, Purpose::Bare).map_err(|error| error.or_at(name.span))?;
+        let relation = self.definer.relation(name).map_err(|error| error.or_at(name.span))?;
         self.relations.borrow_mut().insert(key, relation.clone());
         Ok(relation)
     }

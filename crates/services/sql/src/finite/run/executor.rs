@@ -83,6 +83,14 @@ pub(super) struct RowExecutor<'a> {
     pub(super) rows: Cell<u64>,
 }
 
+/// What an operator needs of its query if it has its rows in memory.
+#[derive(Clone, Copy)]
+pub(super) struct RowRules<'a> {
+    pub(super) budget: &'a QueryBudget,
+    /// `errors.as.null`.
+    pub(super) is_lenient: bool,
+}
+
 /// Memory that an operator keeps until it drops this.
 pub(super) struct HeldMemory<'a> {
     budget: &'a QueryBudget,
@@ -112,6 +120,17 @@ impl From<SqlError> for EarlyEnd {
 impl From<BadRecord> for EarlyEnd {
     fn from(why: BadRecord) -> EarlyEnd {
         EarlyEnd::Row(why)
+    }
+}
+
+impl<'a> RowRules<'a> {
+    /// Returns the result of an aggregate, which `errors.as.null` turns into null if it fails.
+    pub(super) fn tolerated(self, function: &str, result: Computed<Value>) -> Computed<Value> {
+        result.or_else(|why| if self.is_lenient { Ok(Value::Null) } else { Err(bad(format!("{function}: {why}"))) })
+    }
+
+    pub(super) fn memory(self) -> HeldMemory<'a> {
+        HeldMemory { budget: self.budget, bytes: 0 }
     }
 }
 
@@ -263,15 +282,12 @@ impl RowExecutor<'_> {
         tests.iter().all(|test| test.holds(row, rules).unwrap_or(true))
     }
 
-    /// Returns the result of an aggregate, which `errors.as.null` turns into null if it fails.
-    pub(super) fn tolerated(&self, function: &str, result: Computed<Value>) -> Computed<Value> {
-        result.or_else(|why| {
-            if self.surroundings.is_lenient { Ok(Value::Null) } else { Err(bad(format!("{function}: {why}"))) }
-        })
+    pub(super) fn row_rules(&self) -> RowRules<'_> {
+        RowRules { budget: self.budget, is_lenient: self.surroundings.is_lenient }
     }
 
     pub(super) fn memory(&self) -> HeldMemory<'_> {
-        HeldMemory { budget: self.budget, bytes: 0 }
+        self.row_rules().memory()
     }
 
     /// Ends the work on a row that an operator has made from many records.

@@ -6,7 +6,7 @@
 //!   ├── front ───────────┤── back ────────┤     front has the state from each of its rows up to middle, back has one state
 //! ```
 
-use super::executor::{EarlyEnd, Flow, HeldMemory, RowExecutor};
+use super::executor::{EarlyEnd, Flow, HeldMemory, RowRules};
 use crate::error::SqlError;
 use crate::functions::{Aggregator, CallSite, FunctionBody};
 use crate::types::{RowKey, row_bytes};
@@ -19,8 +19,8 @@ const SHORT_ROWS_MAX: usize = 64;
 /// A state that is so much larger than that of a row collects values. A copy for each row of the front would be quadratic.
 const GROWTH_BYTES_MAX: usize = 1 << 10;
 
-pub(super) struct MovingFrame<'a, 'e> {
-    executor: &'a RowExecutor<'e>,
+pub(super) struct MovingFrame<'a> {
+    rules: RowRules<'a>,
     site: &'a CallSite,
     arguments: &'a dyn Fn(usize) -> &'a [Value],
     rows: Range<usize>,
@@ -35,16 +35,12 @@ pub(super) struct MovingFrame<'a, 'e> {
     held: HeldMemory<'a>,
 }
 
-impl<'a, 'e> MovingFrame<'a, 'e> {
-    pub(super) fn new(
-        executor: &'a RowExecutor<'e>,
-        site: &'a CallSite,
-        arguments: &'a dyn Fn(usize) -> &'a [Value],
-    ) -> Self {
+impl<'a> MovingFrame<'a> {
+    pub(super) fn new(rules: RowRules<'a>, site: &'a CallSite, arguments: &'a dyn Fn(usize) -> &'a [Value]) -> Self {
         let (front, members) = Default::default();
-        let held = executor.memory();
+        let held = rules.memory();
         MovingFrame {
-            executor,
+            rules,
             site,
             arguments,
             rows: 0..0,
@@ -93,15 +89,15 @@ impl<'a, 'e> MovingFrame<'a, 'e> {
             self.refill_front(aggregator, wanted)?;
         }
         for at in self.rows.end..wanted.end {
-            self.executor.budget.admit(0)?;
+            self.rules.budget.admit(0)?;
             let more = self.of_row(aggregator, at);
             aggregator.add(self.site, &mut self.back, more);
         }
         let mut whole = self.front.last().cloned();
         whole.iter_mut().for_each(|whole| aggregator.add(self.site, whole, self.back.clone()));
         let state = whole.as_ref().unwrap_or(&self.back);
-        self.executor.budget.admit(state.size())?;
-        let result = self.executor.tolerated(self.site.function.name, (aggregator.result)(self.site, state));
+        self.rules.budget.admit(state.size())?;
+        let result = self.rules.tolerated(self.site.function.name, (aggregator.result)(self.site, state));
         result.map_err(|why| SqlError::new(why).into())
     }
 
@@ -109,7 +105,7 @@ impl<'a, 'e> MovingFrame<'a, 'e> {
     fn refill_front(&mut self, aggregator: &Aggregator, wanted: &Range<usize>) -> Flow {
         self.front.clear();
         self.back = Value::Null;
-        self.held = self.executor.memory();
+        self.held = self.rules.memory();
         let mut row_bytes_max = 0;
         for at in wanted.clone().rev().take_while(|_| wanted.len() > SHORT_ROWS_MAX) {
             let mut state = self.of_row(aggregator, at);

@@ -77,8 +77,9 @@ impl RowExecutor<'_> {
         groups.sort_unstable_by(|(left, _), (right, _)| compare_rows(&left.values, &right.values));
         for (GroupKey { values: mut row, .. }, number) in groups {
             row.truncate(keys);
-            let results =
-                columns.iter_mut().map(|column| self.tolerated(column.site.function.name, column.result(number)));
+            let results = columns
+                .iter_mut()
+                .map(|column| self.row_rules().tolerated(column.site.function.name, column.result(number)));
             let results = results.collect::<Computed<Vec<Value>>>();
             self.settle(results.map_err(Into::into).and_then(|results| {
                 row.extend(results);
@@ -90,7 +91,7 @@ impl RowExecutor<'_> {
 }
 
 /// Returns for each subtotal of `ROLLUP` which keys it keeps. The first one keeps the fewest.
-fn rollup_levels(grouping: &Grouping, rollup: &Range<usize>) -> Vec<Vec<bool>> {
+pub(crate) fn rollup_levels(grouping: &Grouping, rollup: &Range<usize>) -> Vec<Vec<bool>> {
     let keys = &grouping.keys;
     let level =
         |first: usize| keys.iter().map(|key| keys[..first].contains(key) || keys[rollup.end..].contains(key)).collect();
@@ -98,7 +99,7 @@ fn rollup_levels(grouping: &Grouping, rollup: &Range<usize>) -> Vec<Vec<bool>> {
 }
 
 /// Returns the keys of the subtotals of a row. Each ends with its level, which tells it from a group whose key is null.
-fn subtotal_keys(key: &[Value], levels: &[Vec<bool>]) -> impl Iterator<Item = Vec<Value>> {
+pub(crate) fn subtotal_keys(key: &[Value], levels: &[Vec<bool>]) -> impl Iterator<Item = Vec<Value>> {
     levels.iter().zip(0..).map(move |(kept, level)| {
         let values = key.iter().zip(kept).map(|(value, is_kept)| if *is_kept { value.clone() } else { Value::Null });
         values.chain([Value::Int32(level)]).collect()

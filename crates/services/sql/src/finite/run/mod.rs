@@ -11,4 +11,6 @@ mod sorting;
 mod statement;
 
 pub(crate) use executor::{EarlyEnd, Flow, ReadEvent, TopicRecords};
+pub(crate) use groups::{rollup_levels, subtotal_keys};
+pub(crate) use ranks::with_ranks;
 pub(crate) use statement::FiniteRun;

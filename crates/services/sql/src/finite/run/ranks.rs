@@ -1,13 +1,15 @@
 //! `OVER`, with all rows in memory. They keep their order.
 
-use super::executor::{Flow, HeldMemory, RowExecutor, RowTaker};
+use super::executor::{EarlyEnd, Flow, HeldMemory, RowExecutor, RowRules, RowTaker};
 use super::frames::MovingFrame;
 use super::sorted_frames::{SORTED_ROW_BYTES, SortedFrame};
-use crate::expression::{Expression, Operator};
+use crate::budget::QueryBudget;
+use crate::error::{Checked, SqlError};
+use crate::expression::{EvaluationRules, Expression, Operator};
 use crate::finite::operators::RowOperator;
 use crate::functions::{CallSite, FunctionBody, RankFunction};
 use crate::syntax::tree::{OverClause, SortOrder};
-use crate::types::{compare_sorted, row_bytes};
+use crate::types::{Computed, compare_sorted, row_bytes};
 use ottla_connector::Value;
 use std::ops::Range;
 
@@ -21,19 +23,61 @@ struct RankedPartition<'a> {
     clause: &'a OverClause,
 }
 
+/// Rows, and for each call its operands in each row.
+struct RankedInput<'a> {
+    calls: &'a [Expression],
+    rules: RowRules<'a>,
+    held: HeldMemory<'a>,
+    rows: Vec<Vec<Value>>,
+    operands: Vec<Vec<RankedRow>>,
+}
+
 impl RowExecutor<'_> {
     pub(super) fn over(&self, input: &RowOperator, calls: &[Expression], take: RowTaker<'_>) -> Flow {
-        let mut held = self.memory();
-        let mut rows: Vec<Vec<Value>> = Vec::new();
-        let mut operands: Vec<Vec<RankedRow>> = vec![Vec::new(); calls.len()];
-        self.run(input, &mut |row| {
-            let own = calls.iter().map(|call| self.values(&call.operands, &row)).collect::<Result<Vec<_>, _>>()?;
-            held.add(own.iter().chain([&row]).map(|values| row_bytes(values)).sum())?;
-            operands.iter_mut().zip(own).for_each(|(all, own)| all.push((rows.len(), own)));
-            rows.push(row);
-            Ok(())
-        })?;
-        for (call, mut ranked) in calls.iter().zip(operands) {
+        let mut ranked = RankedInput::new(calls, self.row_rules());
+        self.run(input, &mut |row| ranked.add(row))?;
+        ranked.append_all(&|| self.next_row())?;
+        ranked.rows.into_iter().try_for_each(|row| {
+            ranked.held.remove(row_bytes(&row));
+            self.settle(take(row))
+        })
+    }
+}
+
+/// Returns some rows in their order, each with the values of the calls behind its own.
+pub(crate) fn with_ranks(
+    rows: Vec<Vec<Value>>,
+    calls: &[Expression],
+    is_lenient: bool,
+    budget: &QueryBudget,
+) -> Checked<Vec<Vec<Value>>> {
+    let mut ranked = RankedInput::new(calls, RowRules { budget, is_lenient });
+    let next_row = || Ok(budget.next_row()?);
+    let added = rows.into_iter().try_for_each(|row| ranked.add(row).and_then(|()| next_row()));
+    match added.and_then(|()| ranked.append_all(&next_row)) {
+        Err(EarlyEnd::Failed(error)) => Err(error),
+        Err(EarlyEnd::Row(why)) => Err(SqlError::new(why)),
+        Ok(()) | Err(EarlyEnd::Enough | EarlyEnd::Cancelled | EarlyEnd::Widened(_)) => Ok(ranked.rows),
+    }
+}
+
+impl<'a> RankedInput<'a> {
+    fn new(calls: &'a [Expression], rules: RowRules<'a>) -> RankedInput<'a> {
+        RankedInput { calls, rules, held: rules.memory(), rows: Vec::new(), operands: vec![Vec::new(); calls.len()] }
+    }
+
+    fn add(&mut self, row: Vec<Value>) -> Flow {
+        let rules = EvaluationRules { is_lenient: self.rules.is_lenient, budget: Some(self.rules.budget) };
+        let of_call = |call: &Expression| call.operands.iter().map(|operand| operand.evaluate(&row, rules)).collect();
+        let own = self.calls.iter().map(of_call).collect::<Computed<Vec<Vec<Value>>>>()?;
+        self.held.add(own.iter().chain([&row]).map(|values| row_bytes(values)).sum())?;
+        self.operands.iter_mut().zip(own).for_each(|(all, own)| all.push((self.rows.len(), own)));
+        self.rows.push(row);
+        Ok(())
+    }
+
+    fn append_all(&mut self, next_row: &dyn Fn() -> Flow) -> Flow {
+        for (call, mut ranked) in self.calls.iter().zip(std::mem::take(&mut self.operands)) {
             let Operator::Over(site, clause) = &call.operator else {
                 unreachable!("the planner has chosen these calls")
             };
@@ -42,26 +86,22 @@ impl RowExecutor<'_> {
             for own in ranked
                 .chunk_by(|(_, left), (_, right)| compare_sorted(left, right, &orders[..clause.partition_keys]).is_eq())
             {
-                self.append_values(&RankedPartition { rows: own, site, clause }, &orders, &mut rows, &mut held)?;
+                self.append_values(&RankedPartition { rows: own, site, clause }, &orders, next_row)?;
             }
         }
-        rows.into_iter().try_for_each(|row| {
-            held.remove(row_bytes(&row));
-            self.settle(take(row))
-        })
+        Ok(())
     }
 
     fn append_values(
-        &self,
+        &mut self,
         partition: &RankedPartition<'_>,
         orders: &[SortOrder],
-        rows: &mut [Vec<Value>],
-        held: &mut HeldMemory<'_>,
+        next_row: &dyn Fn() -> Flow,
     ) -> Flow {
         let arguments = |at| partition.arguments(at);
-        let mut frame = MovingFrame::new(self, partition.site, &arguments);
+        let mut frame = MovingFrame::new(self.rules, partition.site, &arguments);
         let statistic = partition.site.order_statistic();
-        let mut sorted_memory = self.memory();
+        let mut sorted_memory = self.rules.memory();
         sorted_memory.add(statistic.map_or(0, |_| partition.rows.len() * SORTED_ROW_BYTES))?;
         let values = || Vec::from_iter((0..partition.rows.len()).map(|at| &partition.arguments(at)[0]));
         let mut sorted = statistic.map(|statistic| SortedFrame::new(partition.site, statistic, &values()));
@@ -76,9 +116,9 @@ impl RowExecutor<'_> {
                     (_, Some(sorted)) => sorted.result(partition.frame(at, &peers)),
                     (_, None) => frame.result(partition.frame(at, &peers))?,
                 };
-                held.add(value.size())?;
-                rows[partition.rows[at].0].push(value);
-                self.next_row()?;
+                self.held.add(value.size())?;
+                self.rows[partition.rows[at].0].push(value);
+                next_row()?;
             }
         }
         Ok(())

@@ -3,7 +3,7 @@
 use super::{Identifier, Select, Term, TypeSyntax};
 use std::fmt;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum RelationKind {
     Stream,
     Table,
@@ -56,6 +56,8 @@ pub(crate) struct CreateRelation {
     pub(crate) if_exists: IfExists,
     /// `CREATE SOURCE …`.
     pub(crate) is_read_only: bool,
+    /// `CREATE MATERIALIZED VIEW`, whose kind is that of a table.
+    pub(crate) is_view: bool,
     pub(crate) columns: Vec<ColumnSyntax>,
     pub(crate) properties: Vec<Property>,
     pub(crate) select: Option<Select>,
@@ -65,6 +67,7 @@ pub(crate) struct CreateRelation {
 pub(crate) struct DropRelation {
     pub(crate) kind: RelationKind,
     pub(crate) name: Identifier,
+    pub(crate) is_view: bool,
     pub(crate) may_be_missing: bool,
     pub(crate) deletes_topic: bool,
 }
@@ -80,6 +83,7 @@ pub(crate) struct RowSyntax {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ShowSubject {
     Relations(RelationKind),
+    Views,
     Queries,
     Topics,
     Types,
@@ -99,6 +103,7 @@ pub(crate) enum StatementTree {
     Select(Select),
     Create(CreateRelation),
     Drop(DropRelation),
+    Refresh(Identifier, Vec<Property>),
     InsertSelect {
         target: Identifier,
         select: Select,

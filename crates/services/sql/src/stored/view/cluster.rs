@@ -1,0 +1,125 @@
+//! The requests of a view's task. Each blocks the task's thread, and ends early when the task has to stop.
+
+use ottla_client::admin::{LogOffsets, TopicDescription};
+use ottla_client::consume::ReadRange;
+use ottla_client::{At, Client, Record, Topic, TopicPartition, Wait};
+use ottla_connector::{Done, Fault, Properties};
+use ottla_host::Host;
+use ottla_wire::ErrorCode;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+use tokio::sync::watch;
+
+const FETCH_BYTES: i32 = 4 << 20;
+
+/// The time between two fetches while a transaction is open.
+const OPEN_PAUSE: Duration = Duration::from_millis(50);
+
+/// Fires when its sender is dropped.
+#[derive(Clone)]
+pub(super) struct StopSignal(pub(super) watch::Receiver<()>);
+
+/// A client with each of the worker's logins.
+#[derive(Clone)]
+pub(super) struct ViewCluster {
+    pub(super) consuming: Client,
+    pub(super) producing: Client,
+    pub(super) administering: Client,
+    pub(super) stop: StopSignal,
+}
+
+impl StopSignal {
+    pub(super) fn has_fired(&self) -> bool {
+        self.0.has_changed().is_err()
+    }
+
+    pub(super) fn wait<T, E: Into<Fault>>(&self, work: impl IntoFuture<Output = Result<T, E>>) -> Done<T> {
+        let mut stopped = self.0.clone();
+        let work = Box::pin(work.into_future());
+        async {
+            tokio::select! {
+                biased;
+                _ = stopped.changed() => Err(Fault::Retry("the task is stopping".to_owned())),
+                result = work => result.map_err(Into::into),
+            }
+        }
+        .wait()
+    }
+}
+
+impl ViewCluster {
+    /// `settings` has the prefixes of the three roles. Roles with equal settings share their connections.
+    pub(super) fn connect(host: &Host, client_id: &str, settings: &Properties, stop: StopSignal) -> Done<ViewCluster> {
+        let mut clients: Vec<(Vec<(&str, &String)>, Client)> = Vec::new();
+        let mut client = |prefix: &str| {
+            let own =
+                Vec::from_iter(settings.iter().filter_map(|(name, value)| Some((name.strip_prefix(prefix)?, value))));
+            if let Some((_, client)) = clients.iter().find(|(known, _)| *known == own) {
+                return Ok(client.clone());
+            }
+            let config = Client::config().host(host.clone()).set("client.id", client_id).set_all(own.clone());
+            let client = stop.wait(config.set("allow.auto.create.topics", false).connect())?;
+            clients.push((own, client.clone()));
+            Done::Ok(client)
+        };
+        let [consuming, producing, administering] = [client("consumer.")?, client("producer.")?, client("admin.")?];
+        Ok(ViewCluster { consuming, producing, administering, stop })
+    }
+
+    pub(super) fn now_ms(&self) -> i64 {
+        self.consuming.host().clock.wall().0
+    }
+
+    /// Returns None for each topic that does not exist.
+    pub(super) fn describe(&self, topics: &[&str]) -> Done<Vec<Option<TopicDescription>>> {
+        let described = self
+            .stop
+            .wait(self.consuming.admin().describe(Vec::from_iter(topics.iter().map(|it| Topic::named(*it)))))?;
+        let known = |topic: Result<_, ottla_client::RequestError>| match topic {
+            Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => Ok(None),
+            other => Ok(Some(other?)),
+        };
+        described.into_iter().map(known).collect()
+    }
+
+    pub(super) fn offsets(&self, wanted: LogOffsets) -> Done<BTreeMap<TopicPartition, i64>> {
+        let found = self.stop.wait(self.consuming.admin().describe(wanted))?;
+        found.into_iter().map(|(place, found)| Ok((place, found?.map_or(0, |found| found.offset)))).collect()
+    }
+
+    /// Returns the offsets that each partition has. A deposed leader, whose log lacks the newest records, is not believed.
+    pub(super) fn logs(&self, places: &[TopicPartition]) -> Done<BTreeMap<TopicPartition, Range<i64>>> {
+        let starts = self.offsets(LogOffsets::of(places.to_vec(), At::Earliest))?;
+        let ends = self.offsets(LogOffsets::of(places.to_vec(), At::Latest).checked())?;
+        Ok(starts.into_iter().zip(ends.into_values()).map(|((place, start), end)| (place, start..end)).collect())
+    }
+
+    /// Passes the committed records of some offsets to `take`. It waits for open transactions among them.
+    pub(super) fn read(
+        &self,
+        place: &TopicPartition,
+        mut offsets: Range<i64>,
+        mut take: impl FnMut(&Record<'_>) -> Done,
+    ) -> Done {
+        while !offsets.is_empty() {
+            let range = ReadRange { offsets: offsets.clone(), bytes_max: FETCH_BYTES, is_committed: true };
+            let batches = self.stop.wait(self.consuming.read_range(place, &range))?;
+            let reached = batches.reached;
+            for batch in batches {
+                batch?
+                    .records()
+                    .filter(|record| offsets.contains(&record.offset))
+                    .try_for_each(|record| take(&record))?;
+            }
+            if std::mem::replace(&mut offsets.start, reached) == reached {
+                self.consuming.host().sleep(OPEN_PAUSE).wait();
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn places_of(topic: &TopicDescription) -> Vec<TopicPartition> {
+    topic.partitions.iter().map(|it| TopicPartition::new(&topic.name, it.partition)).collect()
+}

@@ -1,0 +1,104 @@
+//! What a view adds to the config of a stored query. Its JSON is a stored format.
+
+use crate::catalog::Relation;
+use crate::error::{Checked, SqlError};
+use crate::finite::{FinitePlanner, QuerySources};
+use crate::settings::QuerySettings;
+use crate::syntax::tree::{Identifier, Select};
+use crate::types::NamedTypes;
+use crate::view::{ViewClock, ViewPlan};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub(crate) struct ViewDefinition {
+    /// Each name in the query, whether it has quotes, and its relation as it was when the computation was asked for.
+    pub(crate) sources: Vec<(String, bool, Relation)>,
+    pub(crate) target: Relation,
+    /// The time of the statement that has asked for this computation. It rises with each `REFRESH`.
+    pub(crate) computation: i64,
+    /// Where the computation begins in each topic.
+    pub(crate) origins: BTreeMap<String, SourceOrigin>,
+}
+
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
+pub(crate) struct SourceOrigin {
+    pub(crate) cluster_id: String,
+    pub(crate) topic_id: String,
+    /// The log starts that are not 0, by partition.
+    pub(crate) starts: BTreeMap<i32, i64>,
+    /// Whether compaction can delete records that the view counts.
+    pub(crate) is_compacted: bool,
+}
+
+/// What the planner of a stored view knows instead of the catalog.
+#[derive(Clone, Copy)]
+struct StoredSources<'a> {
+    view: &'a ViewDefinition,
+    types: &'a NamedTypes,
+    settings: &'a QuerySettings,
+}
+
+pub(crate) fn changelog_of_view(group: &str) -> String {
+    format!("{group}-view-changelog")
+}
+
+impl QuerySources for StoredSources<'_> {
+    fn relation(&self, name: &Identifier) -> Checked<Relation> {
+        let known =
+            self.view.sources.iter().find(|(typed, is_quoted, _)| *typed == name.typed && *is_quoted == name.is_quoted);
+        known
+            .map(|(.., relation)| relation.clone())
+            .ok_or_else(|| SqlError::new(format!("the view has no source {name}")))
+    }
+
+    fn types(&self) -> NamedTypes {
+        self.types.clone()
+    }
+
+    fn settings(&self) -> &QuerySettings {
+        self.settings
+    }
+}
+
+impl SourceOrigin {
+    pub(crate) fn start(&self, partition: i32) -> i64 {
+        self.starts.get(&partition).copied().unwrap_or(0)
+    }
+
+    /// Returns why the topic, as it is now, may lack records that a computation from this origin has counted.
+    pub(crate) fn loss(&self, topic: &str, now: &SourceOrigin) -> Option<String> {
+        let cause = if self.cluster_id == now.cluster_id && self.topic_id != now.topic_id {
+            "was deleted and created again"
+        } else if now.starts.iter().any(|(partition, start)| *start > self.start(*partition)) {
+            "no longer has its first records"
+        } else if self.is_compacted || now.is_compacted {
+            "is compacted"
+        } else {
+            return None;
+        };
+        Some(format!("{topic} {cause}"))
+    }
+}
+
+impl ViewDefinition {
+    /// Returns each of its sources once.
+    pub(crate) fn relations(&self) -> Vec<Relation> {
+        BTreeMap::from_iter(self.sources.iter().map(|(.., it)| (&it.name, it.clone()))).into_values().collect()
+    }
+
+    pub(in crate::stored) fn plan(
+        &self,
+        select: &Select,
+        types: &NamedTypes,
+        settings: &QuerySettings,
+        clock: ViewClock,
+    ) -> Checked<ViewPlan> {
+        let statement = FinitePlanner::of_view(StoredSources { view: self, types, settings }).statement(select)?;
+        let plan = ViewPlan::new(&statement, clock)?;
+        if !plan.columns.iter().map(|column| &column.name).eq(self.target.value.columns.iter().map(|(name, _)| name)) {
+            return Err(SqlError::new(format!("the query has other columns than {}", self.target.name)));
+        }
+        Ok(plan)
+    }
+}

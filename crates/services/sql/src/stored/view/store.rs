@@ -1,0 +1,202 @@
+//! The state of a view on the worker's disk and in its changelog, and the transactions that write both with the result.
+
+use super::cluster::ViewCluster;
+use super::progress::ViewProgress;
+use crate::catalog::Relation;
+use crate::view::{PROGRESS_KEY, ResultRecord, StateChanges, StateRow, ViewRows, ViewStore};
+use ottla_client::{
+    Committed, Delivery, GroupMember, NewRecord, Outcome, Record, Renewing, TopicPartition, partition_of_key,
+};
+use ottla_connector::{Done, Fault};
+use ottla_streams::KeptRows;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+/// Records wait until they have so many bytes, and are then passed on together.
+const PORTION_BYTES: usize = 256 << 10;
+
+pub(super) struct DurableStore {
+    cluster: ViewCluster,
+    pub(super) local: KeptRows,
+    pub(super) changelog: TopicPartition,
+    producer: Renewing,
+    group: GroupMember,
+    /// The offsets that the group has. Only those that differ are committed.
+    pub(super) group_offsets: BTreeMap<TopicPartition, Committed>,
+    result_topic: String,
+    /// The number at the view's creation, so that each key stays in its partition.
+    result_partitions: i32,
+    unsent: Vec<ResultRecord>,
+    unsent_bytes: usize,
+    /// The last record of each partition of the result in the open transaction.
+    last_results: BTreeMap<i32, Delivery>,
+}
+
+impl DurableStore {
+    pub(super) fn new(
+        cluster: ViewCluster,
+        local: KeptRows,
+        producer: Renewing,
+        group: &str,
+        target: &Relation,
+    ) -> DurableStore {
+        DurableStore {
+            cluster,
+            local,
+            changelog: TopicPartition::new(super::definition::changelog_of_view(group), 0),
+            producer,
+            group: GroupMember { group: group.to_owned(), generation: -1, ..GroupMember::default() },
+            group_offsets: BTreeMap::new(),
+            result_topic: target.topic.clone(),
+            result_partitions: target.partitions,
+            unsent: Vec::new(),
+            unsent_bytes: 0,
+            last_results: BTreeMap::new(),
+        }
+    }
+
+    /// Brings the rows on disk to the end of some offsets of the changelog, and returns their progress.
+    ///
+    /// They stay only if the changelog has their record of progress at their offset. That shows that the log is the one they came
+    /// from. It also shows that compaction has not passed that offset, so no later deletion is gone.
+    pub(super) fn restore(&mut self, log: Range<i64>) -> Done<Option<ViewProgress>> {
+        let own = self.local.get(PROGRESS_KEY).ok().flatten();
+        let mut next = None;
+        if let Some(offset) = self.local.offset().filter(|offset| log.contains(&(offset - 1))) {
+            self.cluster.read(&self.changelog, offset - 1..offset, |record| {
+                next = (record.key == Some(PROGRESS_KEY) && record.value == own.as_deref()).then_some(offset);
+                Ok(())
+            })?;
+        }
+        if next.is_none() {
+            self.local.clear()?;
+        }
+        let mut changes = Vec::new();
+        let mut bytes = 0;
+        self.cluster.read(&self.changelog, next.unwrap_or(log.start)..log.end, |record| {
+            changes.extend(record.key.map(|key| (key.to_vec(), record.value.map(<[u8]>::to_vec))));
+            bytes += record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len);
+            let offset = (record.key == Some(PROGRESS_KEY)).then_some(record.offset + 1);
+            if offset.is_some() || bytes >= PORTION_BYTES {
+                self.local.apply(std::mem::take(&mut changes), offset)?;
+                bytes = 0;
+            }
+            Ok(())
+        })?;
+        if !changes.is_empty() || self.local.offset().is_none() {
+            // No commit ends these rows, so they count only as rows that a new computation has to delete.
+            return self.local.apply(changes, None).map(|()| None).map_err(Fault::from);
+        }
+        self.local.get(PROGRESS_KEY)?.map(|bytes| ViewProgress::read(&bytes)).transpose()
+    }
+
+    /// Writes a record with other headers to another topic, in the open transaction.
+    pub(super) fn forward(&mut self, topic: &str, record: &Record<'_>, headers: &ottla_streams::Headers) -> Done {
+        let mut letter = NewRecord::to(topic).key(record.key).value(record.value);
+        for header in headers {
+            letter = letter.raw_header(header.name.as_bytes(), header.value.as_deref());
+        }
+        self.cluster.stop.wait(self.producer.enqueue(letter)).map(drop)
+    }
+
+    fn send_results(&mut self) -> Done {
+        self.unsent_bytes = 0;
+        self.cluster.stop.wait(async {
+            for (key, value) in self.unsent.drain(..) {
+                let partition = partition_of_key(&key, self.result_partitions).unwrap_or(0);
+                let record = NewRecord::to(&self.result_topic).partition(partition).key(key).value(value);
+                self.last_results.extend(self.producer.enqueue(record).await?.map(|delivery| (partition, delivery)));
+            }
+            Done::Ok(())
+        })
+    }
+
+    /// Returns the delivery of the last change, or None if the transaction has failed.
+    fn send_changes(&mut self, changes: &StateChanges) -> Done<Option<Delivery>> {
+        self.cluster.stop.wait(async {
+            let mut last = None;
+            for (key, value) in changes {
+                let record = NewRecord::to(&self.changelog.topic).partition(0).key(&key[..]).value(value.as_deref());
+                last = self.producer.enqueue(record).await?;
+            }
+            Done::Ok(last)
+        })
+    }
+
+    /// Notes where the results of the open transaction end.
+    fn await_results(&mut self, ends: &mut Vec<i64>) -> Done {
+        self.send_results()?;
+        ends.resize(self.result_partitions.max(0) as usize, 0);
+        self.cluster.stop.wait(async {
+            if !self.last_results.is_empty() {
+                self.producer.flush().await;
+            }
+            for (partition, delivery) in std::mem::take(&mut self.last_results) {
+                // The commit reports a failure. Without an offset, the next start compares the result with the state.
+                let offset = delivery.await.ok().and_then(|receipt| receipt.offset);
+                offset.into_iter().for_each(|offset| ends[partition as usize] = offset + 1);
+            }
+            Done::Ok(())
+        })
+    }
+
+    /// Aborts what is not committed, and writes the rows on disk.
+    pub(super) fn close(&mut self) -> Done {
+        // The next start aborts the transaction in any case.
+        drop(ottla_client::Wait::wait(self.producer.abort()));
+        Ok(self.local.write()?)
+    }
+}
+
+/// Commits a step. The rows on disk get its changes afterwards, so they are never ahead of the changelog.
+pub(super) fn commit(rows: &mut ViewRows<DurableStore>, progress: &mut ViewProgress) -> Done {
+    let mut changes = rows.take_changes();
+    let store = rows.store();
+    store.await_results(&mut progress.result_ends)?;
+    changes.push((PROGRESS_KEY.to_vec(), Some(serde_json::to_vec(progress)?)));
+    let last = store.send_changes(&changes)?;
+    let mut offsets = progress.group_offsets();
+    offsets.retain(|place, offset| store.group_offsets.get(place) != Some(offset));
+    let offset = store.cluster.stop.wait(async {
+        if !offsets.is_empty() {
+            store.producer.offsets(&store.group, &offsets).await?;
+        }
+        match (store.producer.commit().await?, last) {
+            (Outcome::Aborted(why), _) if why.is_final() => Err(Fault::stuck(why)),
+            (Outcome::Aborted(why), _) => Err(why.into()),
+            (Outcome::Committed, Some(last)) => Ok(last.await?.offset),
+            (Outcome::Committed, None) => Ok(None),
+        }
+    })?;
+    store.group_offsets.extend(offsets);
+    Ok(store.local.apply(changes, offset.map(|offset| offset + 1))?)
+}
+
+impl ViewStore for DurableStore {
+    fn get(&self, key: &[u8]) -> Done<Option<Vec<u8>>> {
+        Ok(self.local.get(key)?)
+    }
+
+    fn page(&self, from: &[u8], end: &[u8], count: usize) -> Done<Vec<StateRow>> {
+        Ok(self.local.page(from, end, count)?)
+    }
+
+    fn bytes_max(&self, used: usize) -> usize {
+        self.local.change_bytes_max(used)
+    }
+
+    /// Until the commit, the rows on disk are those of no offset. So a kill meanwhile has them restored in full.
+    fn spill(&mut self, changes: StateChanges) -> Done {
+        if changes.is_empty() {
+            return Ok(());
+        }
+        self.send_changes(&changes)?;
+        Ok(self.local.apply(changes, None)?)
+    }
+
+    fn publish(&mut self, key: &[u8], value: Option<&[u8]>) -> Done {
+        self.unsent_bytes += key.len() + value.map_or(0, <[u8]>::len);
+        self.unsent.push((key.to_vec(), value.map(<[u8]>::to_vec)));
+        if self.unsent_bytes >= PORTION_BYTES { self.send_results() } else { Ok(()) }
+    }
+}

@@ -1,0 +1,141 @@
+//! A view whose state and topics are in memory, for tests.
+
+use super::engine::{ViewEngine, ViewRows};
+use super::operators::{InputRecord, Publication, ViewClock};
+use super::state::{StateChanges, StateRow, ViewStore};
+use crate::bare::FetchedRecord;
+use crate::types::Computed;
+use ottla_connector::Done;
+use ottla_streams::RawRecord;
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+/// A key of the result with its value.
+pub(crate) type ResultRecord = (Vec<u8>, Option<Vec<u8>>);
+
+#[derive(Clone)]
+pub(crate) struct MemoryStore {
+    pub(crate) rows: BTreeMap<Vec<u8>, Vec<u8>>,
+    pub(crate) bytes_max: usize,
+    published: Vec<ResultRecord>,
+}
+
+/// All that outlasts a kill.
+#[derive(Clone, Default)]
+pub(crate) struct MemoryCommit {
+    pub(crate) store: MemoryStore,
+    pub(crate) clock: ViewClock,
+    /// By topic and partition.
+    stamps: BTreeMap<(String, i32), i64>,
+    is_published: bool,
+}
+
+pub(crate) struct MemoryView {
+    engine: ViewEngine<MemoryStore>,
+    clock: ViewClock,
+    stamps: BTreeMap<(String, i32), i64>,
+    is_published: bool,
+}
+
+/// Returns the engine of a view for a clock and a state.
+pub(crate) type EngineMaker<'a> = &'a dyn Fn(ViewClock, ViewRows<MemoryStore>) -> Done<ViewEngine<MemoryStore>>;
+
+impl Default for MemoryStore {
+    fn default() -> MemoryStore {
+        MemoryStore { rows: BTreeMap::new(), bytes_max: usize::MAX, published: Vec::new() }
+    }
+}
+
+impl ViewStore for MemoryStore {
+    fn get(&self, key: &[u8]) -> Done<Option<Vec<u8>>> {
+        Ok(self.rows.get(key).cloned())
+    }
+
+    fn page(&self, from: &[u8], end: &[u8], count: usize) -> Done<Vec<StateRow>> {
+        let rows = self.rows.range::<[u8], _>((Bound::Included(from), Bound::Excluded(end)));
+        Ok(rows.take(count).map(|(key, value)| (key.clone(), value.clone())).collect())
+    }
+
+    fn bytes_max(&self, _: usize) -> usize {
+        self.bytes_max
+    }
+
+    fn spill(&mut self, changes: StateChanges) -> Done {
+        for (key, value) in changes {
+            match value {
+                Some(value) => self.rows.insert(key, value),
+                None => self.rows.remove(&key),
+            };
+        }
+        Ok(())
+    }
+
+    fn publish(&mut self, key: &[u8], value: Option<&[u8]>) -> Done {
+        self.published.push((key.to_vec(), value.map(<[u8]>::to_vec)));
+        Ok(())
+    }
+}
+
+fn commit(rows: &mut ViewRows<MemoryStore>) -> Done {
+    let changes = rows.take_changes();
+    rows.store().spill(changes)
+}
+
+impl MemoryView {
+    /// Begins a new computation. Of the state, only the rows that were published stay.
+    pub(crate) fn begin(store: MemoryStore, now_ms: i64, engine: EngineMaker<'_>) -> Done<MemoryView> {
+        let mut rows = ViewRows::new(store);
+        let mut next = None;
+        while let Some(key) = rows.delete_computation(next)? {
+            commit(&mut rows)?;
+            next = Some(key);
+        }
+        commit(&mut rows)?;
+        let clock = ViewClock { first_ms: now_ms, now_ms };
+        let mut view = MemoryView::restore(
+            MemoryCommit { store: rows.store().clone(), clock, ..MemoryCommit::default() },
+            engine,
+        )?;
+        view.engine.begin()?;
+        Ok(view)
+    }
+
+    pub(crate) fn restore(last: MemoryCommit, engine: EngineMaker<'_>) -> Done<MemoryView> {
+        let MemoryCommit { store, clock, stamps, is_published } = last;
+        Ok(MemoryView { engine: engine(clock, ViewRows::new(store))?, clock, stamps, is_published })
+    }
+
+    /// Returns all that the view has after a commit.
+    pub(crate) fn last_commit(&mut self) -> MemoryCommit {
+        let store = self.engine.rows.store().clone();
+        MemoryCommit { store, clock: self.clock, stamps: self.stamps.clone(), is_published: self.is_published }
+    }
+
+    pub(crate) fn advance(&mut self, now_ms: i64) -> Done {
+        self.clock.now_ms = now_ms.max(self.clock.now_ms);
+        self.engine.advance(self.clock.now_ms)
+    }
+
+    pub(crate) fn read(&mut self, record: &RawRecord) -> Done<Computed<()>> {
+        let RawRecord { topic, partition, offset, timestamp, key, value, headers } = record;
+        let stamp = self.stamps.entry((topic.to_string(), *partition)).or_default();
+        *stamp = (*stamp).max(*timestamp);
+        let (key, value) = (&key.as_deref(), &value.as_deref());
+        let record =
+            FetchedRecord { topic, partition: *partition, offset: *offset, timestamp: *timestamp, key, value, headers };
+        self.engine.read(&InputRecord { record, stamp: *stamp })
+    }
+
+    /// Commits, and returns the new records of the result.
+    pub(crate) fn commit(&mut self, is_caught_up: bool, may_publish: bool) -> Done<Vec<ResultRecord>> {
+        self.engine.settle(is_caught_up, Publication::of(may_publish, self.is_published))?;
+        self.is_published |= may_publish;
+        commit(&mut self.engine.rows)?;
+        Ok(std::mem::take(&mut self.engine.rows.store().published))
+    }
+
+    #[cfg(test)]
+    pub(crate) fn failed(&mut self) -> Done<super::FailedRows> {
+        self.engine.rows.failed()
+    }
+}
