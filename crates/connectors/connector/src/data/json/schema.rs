@@ -13,7 +13,7 @@ const IMPLIED_BYTES_PER_BYTE: usize = 64;
 
 impl Format {
     /// Appends the JSON of a schema, with its members in Java's order.
-    pub(crate) fn write_schema(self, schema: &Schema, out: &mut Vec<u8>) -> Written {
+    pub fn write_schema(self, schema: &Schema, out: &mut Vec<u8>) -> Written {
         plain(format_args!("{{\"type\":\"{}\"", schema.kind.name()), out);
         self.write_parts(&schema.kind, out)?;
         plain(schema.is_optional, member("optional", out));

@@ -1,4 +1,4 @@
-//! The demo's stored query: the sales of each country.
+//! The demo's materialized view: the sales of each country.
 
 use ottla_demo::Failure;
 use ottla_host::Host;
@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 /// Visitors write records of their own into the topic. Few commits keep the topics of the query small.
 const SCRIPT: &str = "SET 'errors.tolerance' = 'all';
 SET 'commit.interval.ms' = '5000';
-CREATE TABLE IF NOT EXISTS `shop.countries` WITH (VALUE_FORMAT='JSON') AS
+CREATE MATERIALIZED VIEW IF NOT EXISTS `shop.countries` WITH (FORMAT='JSON') AS
   SELECT country, COUNT(*) AS `orders`, SUM(cents) AS `cents` FROM shop.orders GROUP BY country";
 const SERVERS: [&str; 3] = ["bootstrap.servers", "schema.registry.url", "connect.url"];
 /// The topic has its schema only after the first order.

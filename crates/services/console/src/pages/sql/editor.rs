@@ -22,6 +22,8 @@ pub(super) struct EditorData {
     /// The statements that wait for a confirmation.
     pub(super) changes: Vec<String>,
     pub(super) command: String,
+    /// The statement that would keep the shown result up to date.
+    pub(super) view_statement: Option<String>,
     pub(super) topics: TopicList,
 }
 
@@ -68,13 +70,26 @@ fn typed(cx: &PageContext, text: &str) -> EditorData {
 async fn run(cx: &PageContext, mut data: EditorData) -> Outcome {
     data.shown = run_script(cx, data.text.clone()).await?;
     let has_failed = matches!(data.shown.last(), Some(OutputPart::Error(_)));
+    data.view_statement = view_statement(&data.text).filter(|_| !has_failed);
     Ok(with_topics(cx, data).await.status(if has_failed { StatusCode::BAD_REQUEST } else { StatusCode::OK }).into())
+}
+
+/// Returns the `CREATE` for a script that is one `SELECT` that ends.
+fn view_statement(script: &str) -> Option<String> {
+    let [select] = &parse(script).ok()?[..] else { return None };
+    (select.is_select() && !select.is_following())
+        .then(|| format!("CREATE MATERIALIZED VIEW my_view AS\n{}", select.text()))
 }
 
 /// The editor also works without the list of topics.
 async fn with_topics(cx: &PageContext, data: EditorData) -> Page {
     let topics = cx.view().await.map(|view| TopicList::of(&view)).unwrap_or_default();
     render(&cx.place, &EditorData { topics, ..data })
+}
+
+/// Returns the link that shows a script in the editor.
+pub(super) fn editor_link(place: &PageAddress, script: &str) -> String {
+    format!("{}?{TEXT}={}", place.link(SECTION), escape(script))
 }
 
 /// Returns the link that runs a script.
@@ -109,7 +124,13 @@ fn statements(place: &PageAddress, data: &EditorData) -> Markup {
     html! {
         form.fields.sql action=(place.link("/~sql/result")) {
             (Field::new(TEXT, "Statements").value(&data.text).hint(hint).required().area())
-            div.buttons { button.go { "Run" } @if has_rows { (download::links(place, &data.text)) } }
+            div.buttons {
+                button.go { "Run" }
+                @if has_rows { (download::links(place, &data.text)) }
+                @if let Some(statement) = data.view_statement.as_ref().filter(|_| place.may_change) {
+                    a.button href=(editor_link(place, statement)) { "Keep up to date" }
+                }
+            }
         }
         @if data.text.is_empty() { (data.topics.example(place)) }
         @if !data.changes.is_empty() { section.action {

@@ -28,6 +28,6 @@ pub(super) const ROUTES: &[Route] = &[
     Route::page("/topics/{name}/sql", |cx| Box::pin(sources::query_topic(cx))),
     Route::action("/~sql/change", "change with SQL", |cx| Box::pin(editor::change(cx))),
     Route::page("/~sql/queries", |cx| Box::pin(queries::show_all(cx))),
-    Route::page("/~sql/queries/{query}", |cx| Box::pin(queries::show_one(cx))),
+    Route::reading("/~sql/queries/{query}", "read a stored query", |cx| Box::pin(queries::show_one(cx))),
     Route::page("/~sql/queries/{query}/picture", |cx| Box::pin(queries::picture(cx))),
 ];

@@ -1,9 +1,10 @@
-//! The stored queries: their states and lags, and for each its statement and its picture.
+//! The stored queries: their states and lags, and for each its statement, its operators and the rows of a view.
 
 use super::SECTION;
-use super::editor::heading;
-use super::results::TIME_MAX;
-use super::session::with_session;
+use super::editor::{editor_link, heading};
+use super::results::{OutputPart, TIME_MAX};
+use super::session::{run_script, with_session};
+use super::sources::quoted;
 use crate::pages::connectors::page::{link as connector_link, state};
 use crate::parts::form;
 use crate::parts::number::exact;
@@ -12,8 +13,10 @@ use crate::parts::text::{lines, visible};
 use crate::parts::{PageAddress, segment};
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
-use ottla_net::http::{StatusCode, escape, response};
+use ottla_net::http::{StatusCode, response};
 use ottla_sql::{CATALOG_TOPIC, QueryStatus};
+
+const VIEW_ROWS_MAX: usize = 100;
 
 pub(super) async fn show_all(cx: &PageContext) -> Outcome {
     Ok(render_all(&cx.place, &listed(cx, None).await?).into())
@@ -35,7 +38,14 @@ async fn named(cx: &PageContext) -> Result<QueryStatus, Problem> {
 }
 
 pub(super) async fn show_one(cx: &PageContext) -> Outcome {
-    Ok(render_one(&cx.place, &named(cx).await?).into())
+    let query = named(cx).await?;
+    let mut rows = Vec::new();
+    if query.view_plan.is_some() {
+        let select = format!("SELECT * FROM {} LIMIT {VIEW_ROWS_MAX}", quoted(&query.target));
+        cx.audit(&select);
+        rows = run_script(cx, select).await?;
+    }
+    Ok(render_one(&cx.place, &query, &rows).into())
 }
 
 pub(super) async fn picture(cx: &PageContext) -> Outcome {
@@ -77,22 +87,22 @@ pub(super) fn render_all(place: &PageAddress, queries: &[QueryStatus]) -> Page {
     let body = html! {
         (heading(place))
         @if queries.is_empty() {
-            p.empty { "No query is stored yet. CREATE STREAM name AS SELECT … stores one, which then keeps running." }
+            p.empty { "No query is stored yet. CREATE MATERIALIZED VIEW name AS SELECT … stores one, which then keeps running." }
         } @else { (table::plain(&columns, rows)) }
     };
     Page::new("Stored queries", body).section(SECTION)
 }
 
-pub(super) fn render_one(place: &PageAddress, query: &QueryStatus) -> Page {
+fn render_one(place: &PageAddress, query: &QueryStatus, rows: &[OutputPart]) -> Page {
     let action = if query.state == "RUNNING" { ("PAUSE", "Pause") } else { ("RESUME", "Resume") };
     let body = html! {
         div.title {
-            h1 { (visible(&query.target)) " " small { "stored query, " (state(&query.state)) } }
+            h1 { (visible(&query.target)) " " small { (if query.view_plan.is_some() { "view, " } else { "stored query, " }) (state(&query.state)) } }
             div.buttons {
                 @if place.may_change { form method="post" action=(place.link("/~sql/change")) {
                     (form::hidden("text", &format!("{} `{}`", action.0, query.name))) button { (action.1) }
                 } }
-                a.button href={ (place.link(SECTION)) "?text=" (escape(&query.statement)) } { "Open in the editor" }
+                a.button href=(editor_link(place, &query.statement)) { "Open in the editor" }
             }
         }
         @if !query.note.is_empty() { p.reason.bad[query.state == "FAILED"] { (visible(&query.note)) } }
@@ -101,11 +111,17 @@ pub(super) fn render_one(place: &PageAddress, query: &QueryStatus) -> Page {
             dt { "Writes to" } dd { a.link href=(place.topic(&query.topic)) { (visible(&query.topic)) } }
             dt { "Connector" } dd { a.link href=(connector_link(place, &query.name)) { (visible(&query.name)) } }
         }
+        @if !rows.is_empty() {
+            h2 { "Rows " small { "at most " (VIEW_ROWS_MAX) } }
+            @for part in rows { (part.render()) }
+        }
         h2 { "Statement" }
         pre.text { (lines(&query.statement)) }
         h2 { "Operators" }
-        div.topology role="group" aria-label="Operators" tabindex="0" {
-            img src={ (link(place, &query.name)) "/picture" } alt="The operators and stores of the query, which EXPLAIN lists as text";
+        @if let Some(plan) = &query.view_plan { pre.text { (lines(plan)) } } @else {
+            div.topology role="group" aria-label="Operators" tabindex="0" {
+                img src={ (link(place, &query.name)) "/picture" } alt="The operators and stores of the query, which EXPLAIN lists as text";
+            }
         }
     };
     Page::new(&query.target, body).section(SECTION)

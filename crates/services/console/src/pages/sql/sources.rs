@@ -23,7 +23,7 @@ pub(super) struct TopicList {
 }
 
 /// Returns a name as a statement writes it, whatever its characters are.
-fn quoted(name: &str) -> String {
+pub(super) fn quoted(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 

@@ -33,6 +33,7 @@ async fn select_shows_rows_as_text_and_an_error_at_its_place() {
 
     shows(&rows, 200, "who n <img> 1 Ada 1 2 rows");
     assert!(!rows.text.contains("<img"));
+    assert!(rows.text.contains(&escape("CREATE MATERIALIZED VIEW my_view AS\nSELECT who,")), "no view is offered");
     shows(&read(&site, "SELECT whom FROM payments").await, 400, "line 1: there is no column whom; did you mean who?");
     let many = read(&site, "SELECT EXPLODE(GENERATE_SERIES(1, 999)) FROM payments").await;
     shows(&many, 200, "500 rows The result has more rows than this page shows.");
