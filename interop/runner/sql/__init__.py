@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 from .. import processes
 from ..tally import Tally
-from . import chains, distinct, errors, failover, judge, kills, order, ordinary, partners, query_files, state, stored, topics, tpc
+from . import chains, database_views, distinct, errors, failover, judge, kills, order, ordinary, partners, query_files, state, stored, topics, tpc, views
 
 Checks = dict[str, Callable[[], None]]
 
@@ -18,10 +18,13 @@ PARTS: dict[str, Callable[[pathlib.Path, argparse.Namespace], Checks]] = {
     "partners": lambda folder, _options: partners.checks(folder),
     "chains": lambda folder, options: chains.checks(folder, range(options.seed, options.seed + options.rounds)),
     "state": lambda folder, _options: state.checks(folder),
+    "views": lambda folder, _options: views.checks(folder),
     "files": lambda _folder, _options: query_files.checks(),
     "duckdb": lambda folder, options: judge.checks(folder, range(options.seed, options.seed + options.rounds)),
     "tpch": lambda folder, _options: tpc.checks(folder, "TPC-H"),
     "tpcds": lambda folder, _options: tpc.checks(folder, "TPC-DS"),
+    "tpch-views": lambda folder, _options: tpc.view_checks(folder),
+    "database-views": lambda folder, options: database_views.checks(folder, options.rounds),
     "stored": lambda folder, _options: stored.checks(folder),
     "kafka": lambda folder, options: judge.checks_with_kafka(folder, options.seed),
     "failover": lambda folder, _options: failover.checks(folder),
@@ -38,7 +41,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 
 def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `sql-short`, which always has the same seeds."""
-    rounds = {"errors": 0, "topics": 0, "distinct": 0, "order": 0, "ordinary": 0, "partners": 0, "state": 0, "chains": 1, "files": 0, "duckdb": 2}
+    rounds = {"errors": 0, "topics": 0, "distinct": 0, "order": 0, "ordinary": 0, "partners": 0, "state": 0, "views": 0, "chains": 1, "files": 0, "duckdb": 2}
     return all(_tell(part, argparse.Namespace(seed=1, rounds=count), folder, tally) for part, count in rounds.items())
 
 

@@ -16,7 +16,8 @@ from ..databases.servers import Postgres
 from ..lake.readers import DUCKDB, duckdb_extension
 from ..servers import Node
 from ..site import Site
-from .site import BROKER
+from ..waiting import until
+from .site import BROKER, SqlSite, ordered, single_node, start_services
 
 Rows = list[tuple[Any, ...]]
 
@@ -47,20 +48,26 @@ class SuiteJudge:
         self.duckdb = cache.python_module("duckdb", f"duckdb=={DUCKDB}").connect(config={"autoinstall_known_extensions": False, "threads": 1})
         self.duckdb.execute(f"LOAD '{duckdb_extension(suite.extension)}'; {suite.generation}")
         self.queries = dict(self.duckdb.execute(f"SELECT query_nr, query FROM {suite.extension}_queries()").fetchall())
+        self.tables = [table for (table,) in self.duckdb.execute("SHOW TABLES").fetchall()]
 
-    def fill(self) -> None:
-        for (table,) in self.duckdb.execute("SHOW TABLES").fetchall():
+    def create(self) -> None:
+        for table in self.tables:
             types = {name: of for name, of, *_ in self.duckdb.execute(f"DESCRIBE {table}").fetchall()}
             columns = ", ".join(f"{name} {of}" for name, of in types.items())
             self.site.tool("sql", f"CREATE STREAM {table} ({columns}) WITH (VALUE_FORMAT='JSON', PARTITIONS=1)")
-            self.site.produce(table.upper(), ({"value": row} for (row,) in self.duckdb.execute(f"SELECT to_json(t) FROM {table} t").fetchall()))
             self.database.sql(f"CREATE TABLE {table} ({columns})".replace("VARCHAR", 'VARCHAR COLLATE "C"'))
-            with self.database.connect() as connection, connection.cursor().copy(f"COPY {table} FROM STDIN") as copy:
-                for row in self.duckdb.execute(f"SELECT * FROM {table}").fetchall():
-                    copy.write_row(row)
             # Without indexes, PostgreSQL reads a whole table for each row that a correlated subquery is computed for.
             for key in (name for name in types if name.endswith(("key", "_number", "customer_sk", "item_sk"))):
                 self.database.sql(f"CREATE INDEX ON {table} ({key})")
+
+    def fill(self, condition: str = "true") -> None:
+        """Adds the rows of each table for which a condition holds."""
+        for table in self.tables:
+            rows = f"FROM {table} t WHERE {condition}"
+            self.site.produce(table.upper(), ({"value": row} for (row,) in self.duckdb.execute(f"SELECT to_json(t) {rows}").fetchall()))
+            with self.database.connect() as connection, connection.cursor().copy(f"COPY {table} FROM STDIN") as copy:
+                for row in self.duckdb.execute(f"SELECT * {rows}").fetchall():
+                    copy.write_row(row)
         self.database.sql("ANALYZE")
 
     def outcome(self, query: str) -> str:
@@ -110,6 +117,7 @@ def _judge(name: str, folder: pathlib.Path) -> None:
     outcomes = {}
     with Postgres(folder) as database:
         judge = SuiteJudge(SUITES[name], Site(node.address), database)
+        judge.create()
         judge.fill()
         for number in map(int, chosen.split(",")) if chosen else judge.queries:
             start = time.monotonic()
@@ -119,6 +127,38 @@ def _judge(name: str, folder: pathlib.Path) -> None:
     refused, different = ([number for number, text in outcomes.items() if text.startswith(word)] for word in ("refused", "differs"))
     print(f"     {name}: {len(outcomes) - len(refused) - len(different)} of {len(outcomes)} are equal")
     assert not different and len(refused) <= SUITES[name].refusals_max, f"these differ: {different}; these are refused: {refused}"
+
+
+def _judge_views(folder: pathlib.Path) -> None:
+    """Each view begins with two thirds of the rows of each table, and gets the others while it runs."""
+    node, site = single_node(folder)
+    node.start_new("ottla")
+    start_services(site)
+    chosen = os.environ.get("TPC_QUERIES")
+    with Postgres(folder) as database:
+        judge = SuiteJudge(SUITES["TPC-H"], site, database)
+        judge.create()
+        queries = {f"q{number}": judge.queries[number] for number in (map(int, chosen.split(",")) if chosen else judge.queries)}
+        judge.fill("rowid % 3 > 0")
+        for name, query in queries.items():
+            site.sql(f"CREATE MATERIALIZED VIEW {name} AS {query}")
+            _until_equal(site, name, database.sql(query))
+        judge.fill("rowid % 3 = 0")
+        for name, query in queries.items():
+            _until_equal(site, name, database.sql(query))
+
+
+def _until_equal(site: SqlSite, view: str, wanted: Rows) -> None:
+    def found() -> Rows:
+        return ordered(_rows(site.tool("sql", "--json", f"SELECT * FROM {view}")))
+
+    until(f"{view} has {wanted[:3]}, and not", lambda: _are_equal(found(), ordered(wanted)), lambda: f"{found()[:3]} {site.queries()[view.upper()]}",
+          pause_s=1, within_s=600)
+    print(f"     {view}: equal, {len(wanted)} rows", flush=True)
+
+
+def view_checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
+    return {"the queries of TPC-H have PostgreSQL's rows as views, while rows arrive": functools.partial(_judge_views, folder)}
 
 
 def checks(folder: pathlib.Path, name: str) -> dict[str, Callable[[], None]]:
