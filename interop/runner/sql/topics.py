@@ -62,7 +62,8 @@ class TopicStory:
         for text in ("price::text = '11'", "'p' || price = 'p11'"):
             contains(site.refused(f"SELECT n FROM sales WHERE {text} EMIT CHANGES LIMIT 2000"), "changes the rows so far")
         outer_name = "SELECT error FROM (SELECT 1 AS error) o WHERE error IN (SELECT error FROM sales)"
-        contains(site.try_sql(outer_name).stderr, 'the field "error"')
+        # The name in the subquery means the rare field of its own source, not the column of the outer query.
+        contains(site.refused(outer_name), "INTEGER cannot be compared with STRUCT")
         contains(site.try_sql("SELECT * FROM sales WHERE n = 1600").stderr, 'the field "error"')
 
     def csv(self) -> None:
