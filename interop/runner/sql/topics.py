@@ -59,7 +59,7 @@ class TopicStory:
         equal(site.rows("SELECT n FROM sales WHERE error->code = 7"), [(1600,)])
         equal(site.rows("SELECT SUM(price / 2) FROM sales WHERE ROWOFFSET < 10"), [(55,)])
         equal(sum(row["price"] for row in site.sql("SELECT n, price FROM sales")), 32999.5)
-        for text in ("price::text = '11'", "'p' || price = 'p11'"):
+        for text in ("price::text = '11'", "'p' || price = 'p11'", "ARRAY[price]::text = '[11]'"):
             contains(site.refused(f"SELECT n FROM sales WHERE {text} EMIT CHANGES LIMIT 2000"), "changes the rows so far")
         outer_name = "SELECT error FROM (SELECT 1 AS error) o WHERE error IN (SELECT error FROM sales)"
         # The name in the subquery means the rare field of its own source, not the column of the outer query.

@@ -15,14 +15,14 @@ pub(crate) struct NameUses {
     pub(crate) outer: BTreeSet<String>,
     /// The divisions of integers that are computed from the columns of an undeclared source.
     pub(crate) integer_divisions: usize,
-    /// The texts that are made of such integers.
-    integer_texts: usize,
+    /// The types of the values with such integers that become texts.
+    printed_types: Vec<SqlType>,
 }
 
 impl NameUses {
-    /// Returns the number of expressions that give a whole number another result once its column has fractions.
-    pub(crate) fn of_integers(&self) -> usize {
-        self.integer_divisions + self.integer_texts
+    /// Returns whether the statement gives a whole number another result than it did with narrower columns.
+    pub(crate) fn changes_rows(&self, narrower: &NameUses) -> bool {
+        self.integer_divisions < narrower.integer_divisions || self.printed_types != narrower.printed_types
     }
 }
 
@@ -44,10 +44,14 @@ impl Binder<'_> {
 
     /// The operand of a concatenation has a cast around it.
     pub(super) fn note_text(&self, text: &Expression) {
-        let is_doubtful = |number: &Expression| is_integer(&number.of) && self.has_sampled_integer(number);
-        let casts = text.operands.iter().filter(|operand| operand.operator == Operator::Cast && operand.of.is_text());
-        if text.of.is_text() && text.operands.iter().chain(casts.flat_map(|cast| &cast.operands)).any(is_doubtful) {
-            self.note(|uses| uses.integer_texts += 1);
+        if !text.of.is_text() {
+            return;
+        }
+        let is_printing =
+            |it: &&Expression| it.of.is_text() && matches!(it.operator, Operator::Cast | Operator::Call(_));
+        let values = text.operands.iter().chain([text]).filter(is_printing).flat_map(|printing| &printing.operands);
+        for value in values.filter(|value| value.of.contains(is_integer) && self.has_sampled_integer(value)) {
+            self.note(|uses| uses.printed_types.push(value.of.clone()));
         }
     }
 

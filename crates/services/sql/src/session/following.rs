@@ -186,7 +186,7 @@ impl FollowingQuery<'_> {
         let uses = RefCell::default();
         let plan = self.session.following_plan(self.select, sources, self.types, &uses)?;
         let plan = QueryPlan { gaps: self.query.plan.gaps.clone(), ..plan };
-        let changes_rows = uses.borrow().of_integers() < self.doubts.uses.of_integers();
+        let changes_rows = uses.borrow().changes_rows(&self.doubts.uses);
         if changes_rows && self.out.has_rows() {
             return Err(changed_rows().into());
         }
