@@ -37,7 +37,7 @@ class ViewStory:
         self._sell("a", 5)
         site.until_rows("SELECT * FROM best", [("a", 10)])
         equal(site.rows("SELECT cents FROM totals WHERE shop = 'b'"), [(7,)])
-        contains(site.refused("CREATE MATERIALIZED VIEW sales AS SELECT * FROM totals"), "would hide the topic sales")
+        contains(site.refused("CREATE MATERIALIZED VIEW Sales AS SELECT * FROM totals"), "would hide the topic sales")
         contains(site.refused(f"CREATE MATERIALIZED VIEW following AS {TOTALS} EMIT CHANGES"), "leave out EMIT")
 
     def kill(self) -> None:
@@ -64,6 +64,9 @@ class ViewStory:
         equal([topic for topic in site.topics() if "shares" in topic.lower()], [])
 
     def refresh(self) -> None:
+        self.site.sql("CREATE STREAM sales (shop STRING) WITH (KAFKA_TOPIC='other', VALUE_FORMAT='JSON', PARTITIONS=1)")
+        contains(self.site.refused("REFRESH MATERIALIZED VIEW totals"), "now means the topic other")
+        self.site.sql("DROP STREAM sales")
         before = self._records("TOTALS")
         self.site.sql("REFRESH MATERIALIZED VIEW totals")
         equal(self._records("TOTALS"), before)

@@ -44,7 +44,12 @@ pub(crate) trait TopicCatalog {
     /// Returns a stream for a topic that no statement has declared, or None if no topic has this name.
     fn undeclared(&self, name: &Identifier, purpose: Purpose) -> Checked<Option<Relation>>;
 
-    /// Returns whether such a topic belongs to a stored table in a catalog that the login may not read.
+    /// Returns the topic that a query reads under a name which no statement has declared.
+    fn topic_named(&self, _name: &Identifier) -> Checked<Option<String>> {
+        Ok(None)
+    }
+
+    /// Returns whether an undeclared topic belongs to a stored table in a catalog that the login may not read.
     fn is_hidden_table(&self, _topic: &str) -> bool {
         false
     }

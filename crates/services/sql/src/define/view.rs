@@ -48,7 +48,20 @@ impl Definer<'_> {
         let Some(statement @ Statement { tree: StatementTree::Create(create), .. }) = statements.first() else {
             return Err(no_view());
         };
-        old.query.as_ref().and_then(|query| query.view.as_ref()).ok_or_else(no_view)?;
+        let view = old.query.as_ref().and_then(|query| query.view.as_ref()).ok_or_else(no_view)?;
+        for (typed, is_quoted, Relation { topic, .. }) in &view.sources {
+            let source = Identifier { typed: typed.clone(), is_quoted: *is_quoted, span: name.span };
+            if let Some(now) = self.catalog.find(&source)?.and_then(|entry| entry.relation.as_ref())
+                && now.topic != *topic
+            {
+                return Err(name.span.error(format!(
+                    "{name} reads the topic {topic}, but {source} now means the topic {}; DROP the {} {}, or give the view another query with OR REPLACE",
+                    now.topic,
+                    now.noun(),
+                    now.name
+                )));
+            }
+        }
         let accepts_loss = options.flag("ACCEPT_LOSS")?.unwrap_or(false);
         // The places in an error are those of the stored statement.
         self.view(&ViewRequest { statement, create, old: Some(old), accepts_loss })
@@ -81,9 +94,11 @@ impl Definer<'_> {
         let sources = planner.sources();
         let before = before.map(|(_, view)| view);
         let mut target = definer.view_relation(create, &plan, &sources, before.map(|view| &view.target))?;
-        let typed = &create.name.typed;
-        if before.is_none() && *typed != target.topic && self.topics.shape(typed)?.is_some() {
-            return Err(span.error(format!("the view would hide the topic {typed} from queries; give it another name")));
+        if before.is_none()
+            && let Some(topic) = self.topics.topic_named(&create.name)?
+            && topic != target.topic
+        {
+            return Err(span.error(format!("the view would hide the topic {topic} from queries; give it another name")));
         }
         let topic =
             self.view_topic(&mut target, options, &sources[0].2.topic, before).map_err(|error| error.or_at(span))?;

@@ -219,6 +219,10 @@ impl TopicCatalog for ClusterTopics {
         self.samples.borrow().topics.get(topic).is_some_and(|it| it.is_hidden_table)
     }
 
+    fn topic_named(&self, name: &Identifier) -> Checked<Option<String>> {
+        Ok(self.named(name)?.map(|topic| topic.name))
+    }
+
     fn undeclared(&self, name: &Identifier, purpose: Purpose) -> Checked<Option<Relation>> {
         let Some(topic) = self.named(name)? else {
             let hint = suggestion(&name.typed, self.names()?.iter().map(String::as_str));
