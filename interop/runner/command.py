@@ -15,7 +15,7 @@ from . import (answers, applications, backups, cache, client, clients, cluster, 
                figures, groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
                quick, registry, registry_figures, repairs, rest, rules, s3_sink, security, share, sinks, sql, sql_figures, stored, stored_copies, stored_guarded,
                streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed, zones)
-from . import stored_stamps, whole_path
+from . import stored_stamps, stored_views, whole_path
 from .audit import run as run_audit
 from .audit import run_with_kafka as run_audit_with_kafka
 from .certificates import run as run_certificates
@@ -157,8 +157,10 @@ def _kill9_lane(options, folder, tally):
 
 def _stored_lane(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     if options.renew:
-        return tally.check(f"{stored_stamps.ARCHIVE.name} is written anew", lambda: stored_stamps.record(folder))
-    parts = {"platform": stored, "tiered": tier_stored, "copies": stored_copies, "guarded": stored_guarded, "sql": sql_stored, "stamps": stored_stamps}
+        part = {"stamps": stored_stamps, "views": stored_views}[options.only or "stamps"]
+        return tally.check(f"{part.ARCHIVE.name} is written anew", lambda: part.record(folder))
+    parts = {"platform": stored, "tiered": tier_stored, "copies": stored_copies, "guarded": stored_guarded, "sql": sql_stored, "stamps": stored_stamps,
+             "views": stored_views}
     return all([parts[name].run(folder / name, tally) for name in (options.only.split(",") if options.only else parts)])
 
 

@@ -71,9 +71,19 @@ def record(folder: pathlib.Path) -> None:
     for source in COLUMNS:
         site.delete_records(source.upper())
     node.kill()
-    (folder / STATE_FOLDER).rename(folder / "state")
-    # Unlike Python, tar keeps the holes of the stores' journals.
-    processes.output(["tar", "--create", "--xz", "--sparse", "--file", ARCHIVE, "data", "state"], cwd=folder)
+    pack(node, ARCHIVE)
+
+
+def pack(node: Node, archive: pathlib.Path) -> None:
+    """Writes the data of a node and the state of its worker. Unlike Python, tar keeps the holes of the stores' journals."""
+    (node.directory / STATE_FOLDER).rename(node.directory / "state")
+    processes.output(["tar", "--create", "--xz", "--sparse", "--file", archive, "data", "state"], cwd=node.directory)
+
+
+def unpack(node: Node, archive: pathlib.Path) -> None:
+    with tarfile.open(archive) as files:
+        files.extractall(node.directory, filter="data")
+    (node.directory / "state").rename(node.directory / STATE_FOLDER)
 
 
 @processes.scope()
@@ -90,9 +100,7 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
 
 
 def _open(node: Node, site: SqlSite) -> None:
-    with tarfile.open(ARCHIVE) as archive:
-        archive.extractall(node.directory, filter="data")
-    (node.directory / "state").rename(node.directory / STATE_FOLDER)
+    unpack(node, ARCHIVE)
     node.start("ottla")
     equal({select: site.rows(select) for select in ROWS}, {select: ordered(rows) for select, (rows, _) in ROWS.items()})
     # The worker starts after the last record, so no source is idle between two of them.
