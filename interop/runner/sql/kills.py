@@ -66,9 +66,39 @@ class Deployment:
         until(f"the results have {wanted} orders, and not", lambda: all(count >= wanted.get(result, 0) for result, count in counted().items()),
               lambda: f"{counted()} {self.site.queries()}", pause_s=0)
 
+    def kill_in_turn(self, rounds: int, until_progress: Callable[[], None]) -> None:
+        """Kills a worker and a node in each round. In every third round, it kills both at once."""
+        for number in range(rounds):
+            until_progress()
+            worker = self.workers[number % 2]
+            node = self.brokers.nodes[(number + number // 3) % 3]
+            worker.kill()
+            if number % 3 != 1:
+                worker.start()
+                until_progress()
+            node.kill()
+            if number % 3 == 1:
+                worker.start()
+            until_progress()
+            self.brokers.cluster.start_again([node])
+            self.brokers.cluster.wait_until_whole()
+
+    def end_after_a_point(self, backups: pathlib.Path) -> None:
+        """Ends the deployment once its backup has a point that has begun after this call, which the second point from now on has."""
+        self.brokers.create("last", 1)
+
+        def listing() -> list[list[str]]:
+            return [line.split() for line in self.brokers.attempt("backup", "--from", str(backups), "--list").stdout.splitlines()]
+
+        for count in ("1", "2"):
+            records.write(self.brokers, "last", ["x"], 1)
+            until(f"a point has {count} records of last", lambda count=count: ["last", "1", count] in listing(), listing, pause_s=0.5)
+        self.end()
+
     def end(self) -> None:
         """Kills all workers and nodes."""
-        self.follower.close()
+        if self.follower:
+            self.follower.close()
         for worker in self.workers:
             worker.kill()
         self.brokers.cluster.kill()
@@ -157,24 +187,9 @@ class KillStory:
         self._count(old)
 
     def kill(self) -> None:
-        """Kills a worker and a node in each round. In every third round, it kills both at once."""
-        old = self.old
-        with self.load.running(old.site):
-            for number in range(self.rounds):
-                self._go_on(old)
-                worker = old.workers[number % 2]
-                node = old.brokers.nodes[(number + number // 3) % 3]
-                worker.kill()
-                if number % 3 != 1:
-                    worker.start()
-                    self._go_on(old)
-                node.kill()
-                if number % 3 == 1:
-                    worker.start()
-                self._go_on(old)
-                old.brokers.cluster.start_again([node])
-                old.brokers.cluster.wait_until_whole()
-        self._count(old)
+        with self.load.running(self.old.site):
+            self.old.kill_in_turn(self.rounds, lambda: self._go_on(self.old))
+        self._count(self.old)
 
     def restart_each(self) -> None:
         old = self.old
@@ -191,7 +206,8 @@ class KillStory:
         self._count(old)
 
     def restore(self) -> None:
-        self._lose_old()
+        with self.load.abandoned(self.old.site):
+            self.old.end_after_a_point(self.backups)
         new = self.new
         new.brokers.start()
         contains(new.brokers.tool("restore", "--from", str(self.backups)), "is stopped")
@@ -205,20 +221,6 @@ class KillStory:
             self._go_on(new)
         self._count(new)
         new.end()
-
-    def _lose_old(self) -> None:
-        """Ends the old deployment under load. The second point that ends from now on has begun under that load."""
-        brokers = self.old.brokers
-        brokers.create("last", 1)
-
-        def listing() -> list[list[str]]:
-            return [line.split() for line in brokers.attempt("backup", "--from", str(self.backups), "--list").stdout.splitlines()]
-
-        with self.load.abandoned(self.old.site):
-            for count in ("1", "2"):
-                records.write(brokers, "last", ["x"], 1)
-                until(f"a point has {count} records of last", lambda count=count: ["last", "1", count] in listing(), listing, pause_s=0.5)
-            self.old.end()
 
     def _go_on(self, deployment: Deployment) -> None:
         """Waits until the join and the sum have committed more orders than were sent until now."""
