@@ -1,4 +1,7 @@
-"""PostgreSQL judges the queries of TPC-H and TPC-DS. Their texts and their data come from DuckDB's extensions."""
+"""PostgreSQL judges the queries of TPC-H and TPC-DS, and DuckDB those of TPC-H and Nexmark as views.
+
+The texts and the data of TPC come from DuckDB's extensions.
+"""
 import datetime
 import decimal
 import functools
@@ -17,58 +20,79 @@ from ..lake.readers import DUCKDB, duckdb_extension
 from ..servers import Node
 from ..site import Site
 from ..waiting import until
+from . import nexmark
 from .site import BROKER, SqlSite, ordered, single_node, start_services
 
 Rows = list[tuple[Any, ...]]
+# A view gets the rows of each table in this many portions, each of which spans the whole table.
+PORTIONS = 4
 
 
 class QuerySuite(NamedTuple):
-    extension: str
     # The statements of DuckDB that make the tables.
     generation: str
-    # The queries that may be refused. No query may have other rows.
-    refusals_max: int
+    # The extension of DuckDB that has the queries, or their texts by number.
+    queries: str | dict[int, str]
+    # The bare queries that may be refused. No query may have other rows.
+    refusals_max: int = 0
 
 
 SUITES = {
-    "TPC-H": QuerySuite("tpch", "CALL dbgen(sf=0.005)", 0),
+    # At this scale, the queries 17, 20 and 21 only find rows after these updates.
+    "TPC-H": QuerySuite("CALL dbgen(sf=0.005); UPDATE part SET p_brand = 'Brand#23', p_container = 'MED BOX' WHERE p_partkey % 100 = 0;"
+                        "UPDATE supplier SET s_nationkey = IF(s_suppkey % 2 = 0, 3, 20) WHERE s_suppkey % 5 = 3", "tpch"),
     # The calendar and the clock have the same size at each scale, and most of their rows have no sale.
-    "TPC-DS": QuerySuite("tpcds", "CALL dsdgen(sf=0.01); DELETE FROM date_dim WHERE d_year NOT BETWEEN 1997 AND 2004;"
+    "TPC-DS": QuerySuite("CALL dsdgen(sf=0.01); DELETE FROM date_dim WHERE d_year NOT BETWEEN 1997 AND 2004;"
                          "DELETE FROM time_dim WHERE t_time_sk NOT IN (SELECT ss_sold_time_sk FROM store_sales WHERE ss_sold_time_sk > 0"
-                         " UNION SELECT ws_sold_time_sk FROM web_sales WHERE ws_sold_time_sk > 0)", 9),
+                         " UNION SELECT ws_sold_time_sk FROM web_sales WHERE ws_sold_time_sk > 0)", "tpcds", 9),
+    "Nexmark": QuerySuite(f"{nexmark.TABLES}; {nexmark.FUNCTIONS}", nexmark.QUERIES),
 }
 
 
-class SuiteJudge:
-    """The tables of a suite, as streams and in PostgreSQL."""
+class SuiteStreams:
+    """The tables of a suite in DuckDB, and a stream for each of them. `TPC_QUERIES` chooses queries by their numbers."""
 
-    def __init__(self, suite: QuerySuite, site: Site, database: Postgres) -> None:
+    def __init__(self, suite: QuerySuite, site: Site, partitions: int) -> None:
         self.site = site
-        self.database = database
         self.duckdb = cache.python_module("duckdb", f"duckdb=={DUCKDB}").connect(config={"autoinstall_known_extensions": False, "threads": 1})
-        self.duckdb.execute(f"LOAD '{duckdb_extension(suite.extension)}'; {suite.generation}")
-        self.queries = dict(self.duckdb.execute(f"SELECT query_nr, query FROM {suite.extension}_queries()").fetchall())
-        self.tables = [table for (table,) in self.duckdb.execute("SHOW TABLES").fetchall()]
+        queries = suite.queries
+        if isinstance(queries, str):
+            self.duckdb.execute(f"LOAD '{duckdb_extension(queries)}'")
+            queries = dict(self.rows(f"SELECT query_nr, query FROM {queries}_queries()"))
+        chosen = os.environ.get("TPC_QUERIES")
+        self.queries = {number: queries[number] for number in (map(int, chosen.split(",")) if chosen else queries)}
+        self.duckdb.execute(suite.generation)
+        # The columns of each table, with their types.
+        self.tables = {table: [f"{name} {of}" for name, of, *_ in self.rows(f"DESCRIBE {table}")] for (table,) in self.rows("SHOW TABLES")}
+        for table, columns in self.tables.items():
+            site.tool("sql", f"CREATE STREAM {table} ({', '.join(columns)}) WITH (VALUE_FORMAT='JSON', PARTITIONS={partitions})")
 
-    def create(self) -> None:
+    def rows(self, query: str) -> Rows:
+        return self.duckdb.execute(query).fetchall()
+
+    def produce(self, condition: str = "true") -> None:
+        """Writes the rows of each table for which a condition holds."""
         for table in self.tables:
-            types = {name: of for name, of, *_ in self.duckdb.execute(f"DESCRIBE {table}").fetchall()}
-            columns = ", ".join(f"{name} {of}" for name, of in types.items())
-            self.site.tool("sql", f"CREATE STREAM {table} ({columns}) WITH (VALUE_FORMAT='JSON', PARTITIONS=1)")
-            self.database.sql(f"CREATE TABLE {table} ({columns})".replace("VARCHAR", 'VARCHAR COLLATE "C"'))
+            self.site.produce(table.upper(), ({"value": row} for (row,) in self.rows(f"SELECT to_json(t) FROM memory.main.{table} t WHERE {condition}")))
+
+
+class SuiteJudge:
+    """PostgreSQL with the same rows as the streams."""
+
+    def __init__(self, streams: SuiteStreams, database: Postgres) -> None:
+        self.site = streams.site
+        self.database = database
+        streams.produce()
+        for table, columns in streams.tables.items():
+            database.sql(f"CREATE TABLE {table} ({', '.join(columns)})".replace("VARCHAR", 'VARCHAR COLLATE "C"'))
             # Without indexes, PostgreSQL reads a whole table for each row that a correlated subquery is computed for.
-            for key in (name for name in types if name.endswith(("key", "_number", "customer_sk", "item_sk"))):
-                self.database.sql(f"CREATE INDEX ON {table} ({key})")
-
-    def fill(self, condition: str = "true") -> None:
-        """Adds the rows of each table for which a condition holds."""
-        for table in self.tables:
-            rows = f"FROM {table} t WHERE {condition}"
-            self.site.produce(table.upper(), ({"value": row} for (row,) in self.duckdb.execute(f"SELECT to_json(t) {rows}").fetchall()))
-            with self.database.connect() as connection, connection.cursor().copy(f"COPY {table} FROM STDIN") as copy:
-                for row in self.duckdb.execute(f"SELECT * {rows}").fetchall():
+            for name in (column.split()[0] for column in columns):
+                if name.endswith(("key", "_number", "customer_sk", "item_sk")):
+                    database.sql(f"CREATE INDEX ON {table} ({name})")
+            with database.connect() as connection, connection.cursor().copy(f"COPY {table} FROM STDIN") as copy:
+                for row in streams.rows(f"FROM {table}"):
                     copy.write_row(row)
-        self.database.sql("ANALYZE")
+        database.sql("ANALYZE")
 
     def outcome(self, query: str) -> str:
         """Returns a text that begins with `equal`, `refused` or `differs`."""
@@ -83,8 +107,7 @@ class SuiteJudge:
             found, wanted = _rows(self.site.tool("sql", "--json", query)), self.database.sql(query)
         if _are_equal(found, wanted):
             return f"equal, {len(wanted)} rows"
-        first = next((pair for pair in zip(found, wanted, strict=False) if not _are_equal([pair[0]], [pair[1]])), None)
-        return f"differs: {len(found)} rows for {len(wanted)}, first {first}"
+        return f"differs: {_difference(found, wanted)}"
 
 
 def _rows(lines: str) -> Rows:
@@ -99,29 +122,34 @@ def _without_ties(query: str, columns: int) -> str:
     return f"{body}{',' if is_sorted else ' ORDER BY'} {', '.join(str(at + 1) for at in range(columns))}{limit}"
 
 
+def _difference(found: Rows, wanted: Rows) -> str:
+    first = next((pair for pair in zip(found, wanted, strict=False) if not _are_equal([pair[0]], [pair[1]])), None)
+    return f"{len(found)} rows for {len(wanted)}, first {first}"
+
+
 def _are_equal(found: Rows, wanted: Rows) -> bool:
     return len(found) == len(wanted) and all(len(own) == len(other) and all(map(_is_equal, own, other)) for own, other in zip(found, wanted, strict=True))
 
 
 def _is_equal(own: object, other: object) -> bool:
-    """A quotient or a mean may have fewer digits than PostgreSQL's, but at least six behind the point."""
+    """A quotient or a mean may have fewer digits than the judge's, but at least six behind the point."""
     if isinstance(own, int | decimal.Decimal) and isinstance(other, float | decimal.Decimal):
         return math.isclose(own, other, rel_tol=1e-9, abs_tol=1e-6)
+    if isinstance(other, datetime.datetime):
+        return own == other.isoformat(timespec="milliseconds")
     return own == (other.isoformat() if isinstance(other, datetime.date) else other)
 
 
 def _judge(name: str, folder: pathlib.Path) -> None:
     node = Node(folder, BROKER)
     node.start_new("ottla")
-    chosen = os.environ.get("TPC_QUERIES")
+    streams = SuiteStreams(SUITES[name], Site(node.address), partitions=1)
     outcomes = {}
     with Postgres(folder) as database:
-        judge = SuiteJudge(SUITES[name], Site(node.address), database)
-        judge.create()
-        judge.fill()
-        for number in map(int, chosen.split(",")) if chosen else judge.queries:
+        judge = SuiteJudge(streams, database)
+        for number, query in streams.queries.items():
             start = time.monotonic()
-            outcomes[number] = judge.outcome(judge.queries[number])
+            outcomes[number] = judge.outcome(query)
             print(f"     {name} {number}, {time.monotonic() - start:.1f} s: {outcomes[number]}", flush=True)
     node.stop()
     refused, different = ([number for number, text in outcomes.items() if text.startswith(word)] for word in ("refused", "differs"))
@@ -129,36 +157,41 @@ def _judge(name: str, folder: pathlib.Path) -> None:
     assert not different and len(refused) <= SUITES[name].refusals_max, f"these differ: {different}; these are refused: {refused}"
 
 
-def _judge_views(folder: pathlib.Path) -> None:
-    """Each view begins with two thirds of the rows of each table, and gets the others while it runs."""
+def _judge_views(name: str, folder: pathlib.Path) -> None:
+    """Each view begins with the first portion of the rows, and gets the others while it runs. It is compared after each portion."""
     node, site = single_node(folder)
     node.start_new("ottla")
     start_services(site)
-    chosen = os.environ.get("TPC_QUERIES")
-    with Postgres(folder) as database:
-        judge = SuiteJudge(SUITES["TPC-H"], site, database)
-        judge.create()
-        queries = {f"q{number}": judge.queries[number] for number in (map(int, chosen.split(",")) if chosen else judge.queries)}
-        judge.fill("rowid % 3 > 0")
-        for name, query in queries.items():
-            site.sql(f"CREATE MATERIALIZED VIEW {name} AS {query}")
-            _until_equal(site, name, database.sql(query))
-        judge.fill("rowid % 3 = 0")
-        for name, query in queries.items():
-            _until_equal(site, name, database.sql(query))
+    streams = SuiteStreams(SUITES[name], site, partitions=3)
+    views = {f"Q{number}": query for number, query in streams.queries.items()}
+    streams.duckdb.execute("CREATE SCHEMA arrived; SET search_path = 'arrived,main'")
+    for portion in range(PORTIONS):
+        # Unlike the number of a row, its hash is unrelated to the keys of other tables.
+        streams.produce(f"HASH(rowid) % {PORTIONS} = {portion}")
+        for table in streams.tables:
+            streams.duckdb.execute(f"CREATE OR REPLACE TABLE arrived.{table} AS FROM memory.main.{table} WHERE HASH(rowid) % {PORTIONS} <= {portion}")
+        if portion == 0:
+            for view, query in views.items():
+                site.sql(f"CREATE MATERIALIZED VIEW {view} AS {query}")
+        until("the views have read their sources", lambda: all(row["LAG"] == 0 for row in site.queries().values()), site.queries, pause_s=1, within_s=600)
+        results = {view: ordered(streams.rows(query)) for view, query in views.items()}
+        for view, wanted in results.items():
+            _until_equal(site, view, wanted)
+        print(f"     {name}, portion {portion + 1}: equal, with these rows:", *(f"{view}={len(rows)}" for view, rows in results.items()), flush=True)
+    empty = [view for view, rows in results.items() if rows in ([], [(None,)])]
+    assert not empty, f"these queries find no rows, so they prove little: {empty}"
 
 
 def _until_equal(site: SqlSite, view: str, wanted: Rows) -> None:
     def found() -> Rows:
         return ordered(_rows(site.tool("sql", "--json", f"SELECT * FROM {view}")))
 
-    until(f"{view} has {wanted[:3]}, and not", lambda: _are_equal(found(), ordered(wanted)), lambda: f"{found()[:3]} {site.queries()[view.upper()]}",
-          pause_s=1, within_s=600)
-    print(f"     {view}: equal, {len(wanted)} rows", flush=True)
+    until(f"{view} has DuckDB's rows:", lambda: _are_equal(found(), wanted), lambda: f"{_difference(found(), wanted)} {site.queries()[view]}",
+          pause_s=1, within_s=60)
 
 
-def view_checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
-    return {"the queries of TPC-H have PostgreSQL's rows as views, while rows arrive": functools.partial(_judge_views, folder)}
+def view_checks(folder: pathlib.Path, name: str) -> dict[str, Callable[[], None]]:
+    return {f"the queries of {name} have DuckDB's rows as views, while rows arrive": functools.partial(_judge_views, name, folder)}
 
 
 def checks(folder: pathlib.Path, name: str) -> dict[str, Callable[[], None]]:

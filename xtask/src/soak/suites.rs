@@ -35,7 +35,7 @@ const RULES: SuiteTable = &[
     ("ksqldb-cases", "test -d \"$KSQLDB_CASES\" || exit 77; cargo test --release -p ottla-sql --lib ksqldb -- --ignored --nocapture"),
     ("sql-duckdb", "interop/run sql --only files,duckdb --rounds 30"),
     ("sql-tpc", "interop/run sql --only tpch,tpcds"),
-    ("sql-views", "interop/run sql --only tpch-views,database-views"),
+    ("sql-views", "interop/run sql --only tpch-views,nexmark-views,database-views"),
     ("drill", "interop/run drill --seed 5 --rounds 3 --minutes 2"),
     ("drill-far", "interop/run drill --seed 5 --rounds 3 --minutes 2 --round-trip-ms 30 --loss-percent 1"),
     ("drill-upgrade", "interop/run drill --rounds 1 --only upgrade"),
@@ -98,7 +98,7 @@ const JUDGES: &[(&str, &str)] = &[
     ),
     ("sql-duckdb", "DuckDB"),
     ("sql-tpc", "PostgreSQL, with the queries of TPC-H and TPC-DS"),
-    ("sql-views", "PostgreSQL, for materialized views"),
+    ("sql-views", "DuckDB and PostgreSQL, for materialized views"),
 ];
 
 /// Returns all suites: those with a judge from outside, and then the others by their names.
