@@ -15,6 +15,8 @@ Checks = dict[str, Callable[[Rig], None]]
 
 SHORT: Checks = {
     "one malformed document of 1,000 is the only dead letter": faults.malformed,
+    "writes that alternate with deletes keep their order in few commands": faults.alternating,
+    "writes to alternating collections keep their order in few commands": faults.alternating_collections,
     "texts from records stay texts in queries and names": faults.texts_stay_texts,
     "a copy begins right after the last write": faults.quiet_copy,
 }

@@ -36,6 +36,46 @@ def malformed(rig: Rig) -> None:
     assert letter.value == b'{"n": 500}' and b"error 121: Document failed validation" in letter.headers[REASON], letter
 
 
+def alternating(rig: Rig) -> None:
+    """Each write needs the unique value that the delete before it frees. The second sink meets a server without `bulkWrite`."""
+    topic = f"alternating-{rig.server.port}"
+    rig.produce(topic, texts(*(record for n in range(200) for record in (({"_id": n - 1}, None), ({"_id": n}, {"n": n, "seat": 1})))))
+    lacking = {"failCommands": ["bulkWrite"], "errorCode": 59, "appName": "before8"}
+    rig.client.admin.command("configureFailPoint", "failCommand", mode="alwaysOn", data=lacking)
+    deletes = {}
+    with SinkWorker(rig.node, topic) as worker:
+        for server in ("since8", "before8"):
+            name = f"{topic}-{server}"
+            rig.client[server].create_collection(topic, validator={"n": {"$ne": 100}}).create_index("seat", unique=True)
+            before = _commands(rig, "delete")
+            settings = DELETES | ids("ProvidedInKey") | dead_letters(f"{name}.dead") | {"connection.uri": f"{rig.server.uri}/?appName={server}"}
+            worker.configure(name, rig.sink(server, topic, settings))
+            worker.wait_for_commit(name, 400)
+            deletes[server] = _commands(rig, "delete") - before
+            assert numbers(rig, server, topic, 1) == [199]
+            (letter,) = rig.consume(f"{name}.dead")
+            assert letter.key == b'{"_id": 100}' and b"error 121" in letter.headers[REASON], letter
+    rig.client.admin.command("configureFailPoint", "failCommand", mode="off")
+    assert deletes["since8"] < 20 and deletes["before8"] >= 200, deletes
+
+
+def alternating_collections(rig: Rig) -> None:
+    """No collection exists before its first insert."""
+    topic = f"spread-{rig.server.port}"
+    rig.produce(topic, texts(*((None, {"n": n, "to": f"c{n % 5}"}) for n in range(200))))
+    mapper = {"namespace.mapper": "FieldPathNamespaceMapper", "namespace.mapper.value.collection.field": "to"}
+    before = _commands(rig, "insert")
+    with SinkWorker(rig.node, topic) as worker:
+        worker.configure(topic, rig.sink("spread", topic, mapper))
+        worker.wait_for_commit(topic, 200)
+    assert [numbers(rig, "spread", f"c{first}", 40) for first in range(5)] == [list(range(first, 200, 5)) for first in range(5)]
+    assert _commands(rig, "insert") - before < 20
+
+
+def _commands(rig: Rig, name: str) -> int:
+    return int(rig.client.admin.command("serverStatus")["metrics"]["commands"][name]["total"])
+
+
 def texts_stay_texts(rig: Rig) -> None:
     database = rig.client.texts
     for collection in ("by-id", "by-fields", "by-event"):

@@ -7,7 +7,7 @@ use ottla_connector::Record;
 /// A chunk takes no further record at this size.
 const BYTES: usize = 4 << 20;
 /// Each command takes a round trip, and the server limits the time of a transaction.
-const COMMANDS_MAX: usize = 100;
+pub(super) const COMMANDS_MAX: usize = 100;
 
 pub(super) struct Step {
     /// The index of its record.
@@ -26,7 +26,8 @@ pub(super) struct Chunk {
 }
 
 impl Chunk {
-    pub(super) fn of(options: &Options, records: &[(i64, Record)], count_max: usize) -> Chunk {
+    /// Takes at most `count_max` records, whose steps form at most `runs_max` of [`runs`].
+    pub(super) fn of(options: &Options, records: &[(i64, Record)], count_max: usize, runs_max: usize) -> Chunk {
         let mut chunk = Chunk::default();
         let mut bytes = 0;
         let mut commands = 0;
@@ -36,7 +37,7 @@ impl Chunk {
                     bytes += write.statement.as_bytes().len();
                     let step = Step { at, namespace, write };
                     commands += usize::from(chunk.steps.last().is_none_or(|last| !last.goes_with(&step)));
-                    if bytes > BYTES && !chunk.steps.is_empty() || commands > COMMANDS_MAX {
+                    if bytes > BYTES && !chunk.steps.is_empty() || commands > runs_max {
                         break;
                     }
                     chunk.steps.push(step);

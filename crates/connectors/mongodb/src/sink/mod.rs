@@ -5,6 +5,7 @@
 //! - So a repeated chunk changes nothing, whether a crash, an unknown commit or a second writer has caused it.
 //! - The consumer starts at the group's offset, so the original can run in between.
 
+mod bulk;
 mod chunk;
 mod options;
 mod receipt;

@@ -15,6 +15,8 @@ use std::sync::Arc;
 
 /// The most collections that a writer remembers as prepared.
 const PREPARED_MAX: usize = 4096;
+/// A transaction with more commands than this sends one `bulkWrite` in their place.
+const SEPARATE_MAX: usize = 3;
 
 pub(super) struct Store {
     options: Arc<Options>,
@@ -30,6 +32,8 @@ pub(super) struct Store {
     found: BTreeSet<Namespace>,
     pub(super) receipt: Receipt,
     has_skipped: bool,
+    /// The offset from which `bulkWrite` may be used. Separate commands write the records for which it has failed.
+    bulk_from: i64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -84,11 +88,17 @@ impl Store {
             offset_id,
             prepared: BTreeSet::new(),
             has_skipped: false,
+            bulk_from: 0,
         })
     }
 
     pub(super) fn server(&self) -> &Server {
         &self.target.server
+    }
+
+    /// Returns whether a chunk of these records can be one command. Only a transaction can take back one that fails.
+    pub(super) fn takes_bulk(&self, records: &[(i64, Record)]) -> bool {
+        self.mode == Mode::Transactions && records.first().is_some_and(|(offset, _)| *offset >= self.bulk_from)
     }
 
     /// `end` is the offset that a transaction stores with the chunk.
@@ -106,6 +116,10 @@ impl Store {
             Failure::Refused { why, .. } => Cause::Setback(Setback::Stuck(why)),
             Failure::NoTransaction(why) => {
                 self.overcome(&run[0].namespace, &why).await.map_or_else(Cause::Setback, |()| Cause::Again)
+            }
+            Failure::NoBulk { is_lasting } => {
+                self.bulk_from = if is_lasting { i64::MAX } else { records[chunk.count - 1].0 + 1 };
+                Cause::Again
             }
             Failure::NoOffsets(why) => self.become_plain(&why).map_or_else(Cause::Setback, |()| Cause::Again),
         };
@@ -139,9 +153,15 @@ impl Store {
         if self.mode == Mode::Transactions {
             steps = Box::pin(self.begin(chunk, records, end)).await?;
         }
-        for next in runs(steps) {
-            *run = next;
-            Box::pin(self.target.write(&next[0].namespace, next[0].write.verb, next.iter().map(Step::write))).await?;
+        if self.takes_bulk(records) && runs(steps).count() > SEPARATE_MAX {
+            *run = steps;
+            Box::pin(self.target.write_bulk(steps)).await?;
+        } else {
+            for next in runs(steps) {
+                *run = next;
+                Box::pin(self.target.write(&next[0].namespace, next[0].write.verb, next.iter().map(Step::write)))
+                    .await?;
+            }
         }
         *run = &[];
         if self.mode == Mode::Transactions {

@@ -1,5 +1,7 @@
 //! The commands of one writer, in its own session.
 
+use super::bulk;
+use super::chunk::Step;
 use super::options::Options;
 use super::shape::{Namespace, Verb, Write};
 use crate::server::{Server, Setback, UNAUTHORIZED, code_of};
@@ -14,6 +16,8 @@ const DUPLICATE_KEY: i32 = 11000;
 /// The most names of missing collections that an offset keeps.
 const MISSING_MAX: i32 = 100;
 const NOT_IN_TRANSACTION: i32 = 263;
+/// The codes of a server that lacks a command.
+const NO_COMMAND: [i32; 2] = [59, 115];
 /// The codes with which one statement makes its whole command fail: bad values, types, depths, sizes and names.
 const OF_STATEMENT: [i32; 8] = [2, 9, 14, 15, 22, 73, 10334, 13297];
 /// The codes of single statements that any other statement would get too: rights, views, quotas, blocked writes, full disks.
@@ -32,6 +36,10 @@ pub(super) enum Failure {
     RefusedOne(String),
     /// The collection takes no writes in transactions, or does not exist and cannot be created in one.
     NoTransaction(String),
+    /// A `bulkWrite` has failed, and separate commands will succeed or show why. It lasts if the server lacks the command.
+    NoBulk {
+        is_lasting: bool,
+    },
     /// The user has no rights for the offsets.
     NoOffsets(String),
 }
@@ -204,25 +212,55 @@ impl Target {
         }
     }
 
+    /// Runs steps of all verbs and collections in the open transaction, up to the first that fails.
+    pub(super) async fn write_bulk(&mut self, steps: &[Step]) -> Result<(), Failure> {
+        let response =
+            self.run("admin", bulk::command(steps)).await.map_err(|error| match self.server.setback(&error) {
+                Setback::Stuck(_) => {
+                    Failure::NoBulk { is_lasting: code_of(&error).is_some_and(|code| NO_COMMAND.contains(&code)) }
+                }
+                later @ Setback::Later(_) => later.into(),
+            })?;
+        if response.get_i32("nErrors").is_ok_and(|count| count == 0) {
+            return Ok(());
+        }
+        let refusal = bulk::refusal(&response);
+        match refusal.and_then(|(index, error)| Some(failure(&steps.get(index)?.namespace, Some(index), error))) {
+            Some(known @ (Failure::Refused { .. } | Failure::Setback(Setback::Later(_)))) => Err(known),
+            Some(_) | None => Err(Failure::NoBulk { is_lasting: false }),
+        }
+    }
+
     fn check(&self, namespace: &Namespace, response: &Document) -> Result<(), Failure> {
-        let code = |error: &Document| error.get_i32("code").unwrap_or(1);
-        let message = |error: &Document| error.get_str("errmsg").unwrap_or_default().to_owned();
         if let Ok(error) = response.get_document("writeConcernError") {
-            return Err(Setback::of_code(&self.server.hosts, code(error), &message(error)).into());
+            return Err(Setback::of_code(&self.server.hosts, code(error), message(error)).into());
         }
         let Some(error) = response.get_array("writeErrors").ok().and_then(|errors| errors.first()?.as_document())
         else {
             return Ok(());
         };
-        let details = error.get_document("errInfo").map(|details| format!(": {details}")).unwrap_or_default();
-        let why = format!("the collection {namespace} returns error {}: {}{details}", code(error), message(error));
-        Err(match (code(error), error.get_i32("index").ok().and_then(|index| index.try_into().ok())) {
-            (NOT_IN_TRANSACTION, _) => Failure::NoTransaction(why),
-            (code, _) if Setback::is_passing(code) => Setback::Later(why).into(),
-            (code, Some(index)) if !OF_SERVER.contains(&code) => {
-                Failure::Refused { index, why, is_duplicate: code == DUPLICATE_KEY }
-            }
-            _ => Setback::Stuck(why).into(),
-        })
+        Err(failure(namespace, error.get_i32("index").ok().and_then(|index| index.try_into().ok()), error))
     }
+}
+
+/// Returns what the error of the statement at `index` means.
+fn failure(namespace: &Namespace, index: Option<usize>, error: &Document) -> Failure {
+    let details = error.get_document("errInfo").map(|details| format!(": {details}")).unwrap_or_default();
+    let why = format!("the collection {namespace} returns error {}: {}{details}", code(error), message(error));
+    match (code(error), index) {
+        (NOT_IN_TRANSACTION, _) => Failure::NoTransaction(why),
+        (code, _) if Setback::is_passing(code) => Setback::Later(why).into(),
+        (code, Some(index)) if !OF_SERVER.contains(&code) => {
+            Failure::Refused { index, why, is_duplicate: code == DUPLICATE_KEY }
+        }
+        _ => Setback::Stuck(why).into(),
+    }
+}
+
+fn code(error: &Document) -> i32 {
+    error.get_i32("code").unwrap_or(1)
+}
+
+fn message(error: &Document) -> &str {
+    error.get_str("errmsg").unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-use super::chunk::{Chunk, runs};
+use super::chunk::{COMMANDS_MAX, Chunk, runs};
 use super::*;
 use crate::json::Style;
 use ottla_connector::data::{Field, Type};
@@ -137,7 +137,7 @@ fn misspelt_setting_of_the_originals_sample_file_is_accepted_while_it_is_empty()
 fn chunk_is_bounded_in_commands_and_bytes() {
     let options = options(BY_KEY).unwrap();
     let mixed: Vec<_> = (0..).zip((0..300).map(|at| record("{_id: 1}", ["{}", ""][at % 2]))).collect();
-    assert_eq!(runs(&Chunk::of(&options, &mixed, 300).steps).count(), 100);
+    assert_eq!(runs(&Chunk::of(&options, &mixed, 300, COMMANDS_MAX).steps).count(), 100);
     let large = record("{_id: 1}", &format!("{{a: '{}'}}", "x".repeat(5 << 20)));
-    assert_eq!(Chunk::of(&options, &[(0, large.clone()), (1, large)], 2).count, 1);
+    assert_eq!(Chunk::of(&options, &[(0, large.clone()), (1, large)], 2, COMMANDS_MAX).count, 1);
 }

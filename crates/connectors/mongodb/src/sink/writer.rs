@@ -1,6 +1,6 @@
 //! Writes the batches of one partition, a chunk at each call, and decides about bad records.
 
-use super::chunk::{Chunk, Step};
+use super::chunk::{COMMANDS_MAX, Chunk, Step};
 use super::options::Options;
 use super::shape::Verb;
 use super::store::{Cause, Halt, Store};
@@ -52,7 +52,8 @@ impl Writer for PartitionWriter {
             return Ok(batch.put_off());
         }
         self.limit = self.limit.min(self.options.of(&topic).batch_size);
-        let mut chunk = Chunk::of(&self.options, &batch.records, self.limit);
+        let runs_max = if self.store.takes_bulk(&batch.records) { usize::MAX } else { COMMANDS_MAX };
+        let mut chunk = Chunk::of(&self.options, &batch.records, self.limit, runs_max);
         // The records before one that stops the task are still stored.
         if let Some(&(at @ 1.., _)) = chunk.bad.iter().find(|(at, _)| self.fate(batch, *at) == Fate::Stop) {
             chunk.truncate(at);
