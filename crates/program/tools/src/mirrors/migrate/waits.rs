@@ -140,26 +140,22 @@ impl Watched<'_> {
     }
 
     /// Waits until each partition ends where the source's ends, and its leader has compared both logs in its present epoch.
+    /// It begins with the last sample of `watch`.
     pub(super) fn until_copied(&self, job: &mut Job, watch: &mut Watch) -> Result<(), Failure> {
-        self.until_whole(job, watch, |_| Duration::MAX)
+        self.until_whole(job, watch, None)
     }
 
     /// Like [`Watched::until_copied`], and until the source's ends have stood still for a while.
     pub(super) fn until_settled(&self, job: &mut Job, watch: &mut Watch) -> Result<(), Failure> {
-        self.until_whole(job, watch, |begun| begun)
+        let sampled = self.observe(job, watch)?;
+        self.until_whole(job, watch, Some(sampled))
     }
 
-    /// `judged_at` returns the time for which a sample is judged, from the time at which it was begun.
-    fn until_whole(
-        &self,
-        job: &mut Job,
-        watch: &mut Watch,
-        judged_at: fn(Duration) -> Duration,
-    ) -> Result<(), Failure> {
+    /// `sampled` is when the last sample was begun. Without it, the source need not have stood still.
+    fn until_whole(&self, job: &mut Job, watch: &mut Watch, mut sampled: Option<Duration>) -> Result<(), Failure> {
         let begun = Instant::now();
         let mut waiting = Waiting::default();
         loop {
-            let now = judged_at(self.observe(job, watch)?);
             let places = watch.last().ends.keys().cloned();
             let ours = query::offsets(&job.target.admin, LogOffsets::of(places, At::Latest)).wait().unwrap_or_default();
             let ours: BTreeMap<_, _> =
@@ -171,7 +167,7 @@ impl Watched<'_> {
                 return Err(Failure::new("another command has changed the state of these topics."));
             }
             let is_aligned = view.partitions().all(|(_, partition)| is_aligned(partition));
-            match watch.settled(now, &ours) {
+            match watch.settled(sampled.unwrap_or(Duration::MAX), &ours) {
                 Ok(()) if is_aligned => return Ok(()),
                 Ok(()) => {}
                 Err(active) => waiting.tell(job, &lines(&active)),
@@ -180,6 +176,7 @@ impl Watched<'_> {
                 waiting.tell(job, &words::partition_troubles(&view));
             }
             job.pause(LOOK_AGAIN)?;
+            sampled = sampled.and(Some(self.observe(job, watch)?));
         }
     }
 }
