@@ -36,6 +36,7 @@ struct RelayedConnection {
     /// For each request without a response, whether the server responds without waiting for records.
     open: VecDeque<bool>,
     held: Vec<u8>,
+    is_counted: bool,
 }
 
 /// A socket that never blocks a read.
@@ -76,6 +77,11 @@ impl Lockstep {
         }
     }
 
+    /// Forwards the responses of the connections that are open now at once, without counting them.
+    pub(super) fn exempt_open_connections(&mut self) {
+        self.links.iter_mut().for_each(|link| link.is_counted = false);
+    }
+
     /// Returns whether responses are held, and only long polls lack theirs.
     fn is_served(&self) -> bool {
         self.links.iter().all(|link| !link.open.contains(&true)) && self.links.iter().any(|link| !link.held.is_empty())
@@ -87,7 +93,13 @@ impl Lockstep {
             while let Ok((client, _)) = listener.accept() {
                 let client = MessageStream::new(client, *protocol);
                 let server = MessageStream::new(TcpStream::connect(server).unwrap(), *protocol);
-                self.links.push(RelayedConnection { client, server, open: VecDeque::new(), held: Vec::new() });
+                self.links.push(RelayedConnection {
+                    client,
+                    server,
+                    open: VecDeque::new(),
+                    held: Vec::new(),
+                    is_counted: true,
+                });
             }
         }
         let requests: usize = self.links.iter_mut().map(RelayedConnection::pass).sum();
@@ -110,7 +122,10 @@ impl RelayedConnection {
             self.open.pop_front();
             self.held.extend(response);
         }
-        if self.server.is_closed {
+        if !self.is_counted {
+            self.client.send(&std::mem::take(&mut self.held));
+        }
+        if self.server.is_closed || !self.is_counted {
             self.open.clear();
         }
         requests.len()

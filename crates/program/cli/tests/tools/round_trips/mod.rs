@@ -59,8 +59,8 @@ const OTHERS: [&str; 13] = [
     "migrate --compare --from {brokers} --bootstrap-server {other}",
 ];
 
-/// These send requests for a given time. The page fills its chart for half a second.
-const TIMED: [&str; 2] = ["why-slow ", "/topics/wide/partitions"];
+/// This command sends requests for a given time.
+const TIMED: &str = "why-slow ";
 
 struct Trial {
     cluster: FarCluster,
@@ -89,7 +89,8 @@ impl Trial {
         round_trips
     }
 
-    /// Returns the round trips until each page has its head.
+    /// Returns the round trips until each page has its head. Only the first page counts those of the console's survey, which
+    /// has connections of its own and goes on beside the later pages.
     fn pages(&mut self, paths: &[String]) -> Vec<usize> {
         let FarCluster { lockstep, brokers, registry_url, .. } = &mut self.cluster;
         let registry = format!("ottla.console.schema.registry.url={registry_url}");
@@ -103,13 +104,17 @@ impl Trial {
         };
         lockstep.count(console, |_| address().is_some());
         let address = address().unwrap();
-        let page = |path: &String| {
+        let page = |(at, path): (usize, &String)| {
             let mut stream = TcpStream::connect(&address).unwrap();
             stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: {address}\r\n\r\n").as_bytes()).unwrap();
             stream.set_nonblocking(true).unwrap();
-            lockstep.count(console, |_| stream.read(&mut [0]).is_ok())
+            let round_trips = lockstep.count(console, |_| stream.read(&mut [0]).is_ok());
+            if at == 0 {
+                lockstep.exempt_open_connections();
+            }
+            round_trips
         };
-        paths.iter().map(page).collect()
+        paths.iter().enumerate().map(page).collect()
     }
 }
 
@@ -133,7 +138,7 @@ fn command_lines(home: &Path) -> Vec<String> {
         let help = String::from_utf8(typed(home, &format!("{line} --help")).output().unwrap().stdout).unwrap();
         let is_known = |words: &&&str| help.split_whitespace().any(|word| words.split(' ').next() == Some(word));
         lines.extend(WIDENINGS.iter().filter(is_known).map(|words| format!("{line} {words}")));
-        lines.extend((!TIMED.contains(&line.as_str())).then_some(line));
+        lines.extend((line != TIMED).then_some(line));
     }
     lines
 }
@@ -153,7 +158,7 @@ fn page_paths() -> Vec<String> {
         });
         Vec::from_iter(segments).join("/")
     };
-    ["/".to_owned()].into_iter().chain(pages.map(filled).filter(|path| !TIMED.contains(&path.as_str()))).collect()
+    ["/".to_owned()].into_iter().chain(pages.map(filled)).collect()
 }
 
 #[test]
@@ -167,10 +172,7 @@ fn round_trips_of_commands_and_pages_grow_only_by_pages_of_objects() {
         counts.push((few.command(&line, &other), many.command(&line, &other), line));
     }
     let paths = page_paths();
-    let small = few.pages(&paths);
-    // The first page waits for a survey of the cluster, and any later page does if the next survey is overdue.
-    let survey = small[0];
-    let pages = small.into_iter().zip(many.pages(&paths));
+    let pages = few.pages(&paths).into_iter().zip(many.pages(&paths));
     counts.extend(pages.zip(paths).map(|((small, large), path)| (small, large, path)));
     let lines = |is_shown: &dyn Fn(usize, usize, &str) -> bool| -> String {
         let shown = counts.iter().filter(|(small, large, what)| is_shown(*small, *large, what));
@@ -184,8 +186,7 @@ fn round_trips_of_commands_and_pages_grow_only_by_pages_of_objects() {
         assert!(all.contains(essential), "{essential} has ended early:\n{all}");
     }
     assert!(counts.iter().any(|(_, large, line)| line == PRODUCE && (5..=PRODUCE_MAX).contains(large)), "{all}");
-    let grown =
-        lines(&|small, large, what| large > GROWTH_MAX + if what.starts_with('/') { small.max(survey) } else { small });
+    let grown = lines(&|small, large, _| large > small + GROWTH_MAX);
     assert!(grown.is_empty(), "the round trips with {FEW} and with {MANY} objects:\n{grown}");
 }
 

@@ -6,8 +6,8 @@ use crate::parts::PageAddress;
 use crate::visit::PageContext;
 use maud::{Markup, html};
 use ottla_client::admin::{At, LogOffsets};
-use ottla_client::{Admin, TopicPartition};
-use ottla_host::WallClock;
+use ottla_client::{Admin, TopicPartition, pipelined};
+use ottla_host::{CollectTree, WallClock};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,6 +26,8 @@ pub(crate) const SPARK_LABEL: &str = "Last 5 min";
 const SEARCH_MAX: Duration = Duration::from_millis(500);
 /// Topics with more partitions have only the history of the survey, because each point is a search in each partition.
 const PARTITIONS_MAX: usize = 200;
+/// The points that are searched at once. Other pages wait behind the searches that a page has left unfinished.
+const POINTS_AT_ONCE: usize = 15;
 const SUMS_MAX: usize = 10_000;
 
 /// For a topic and a time, the sum of the offsets that its partitions had. None if a search has failed.
@@ -56,12 +58,19 @@ pub(crate) async fn fill(cx: &PageContext, topic: &TopicFacts, now: WallClock, p
     if topic.partitions.len() > PARTITIONS_MAX {
         return;
     }
+    let gaps = (0..).zip(points.iter_mut().rev()).skip(1).filter(|(_, point)| point.is_nan());
+    let mut gaps = Vec::from_iter(gaps.map(|(back, point)| (window.time(now, back), point)));
     let fill = async {
-        for (back, point) in (0..).zip(points.iter_mut().rev()).skip(1).filter(|(_, point)| point.is_nan()) {
-            let to = window.time(now, back);
-            let (last, first) = (sums.get(&admin, topic, to).await, sums.get(&admin, topic, to - window.step_ms).await);
-            if let (Some(first), Some(last)) = (first, last) {
-                *point = (last - first).max(0) as f32 * 1000.0 / window.step_ms as f32;
+        for some in gaps.chunks_mut(POINTS_AT_ONCE) {
+            let mut times = Vec::from_iter(some.iter().flat_map(|(to, _)| [*to, *to - window.step_ms]));
+            times.dedup();
+            let found = pipelined(times.iter().map(|time| sums.get(&admin, topic, *time))).await;
+            let found: BTreeMap<_, _> = times.into_iter().zip(found).collect_tree();
+            let sum = |time: i64| found.get(&time).copied().flatten();
+            for (to, point) in some {
+                if let Some((first, last)) = sum(*to - window.step_ms).zip(sum(*to)) {
+                    **point = (last - first).max(0) as f32 * 1000.0 / window.step_ms as f32;
+                }
             }
         }
     };
