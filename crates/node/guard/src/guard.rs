@@ -1,7 +1,7 @@
 //! Reads and advances the token, and allows or refuses changes.
 
 use crate::home::TokenHome;
-use crate::judge::{BEAT, Judge, Verdict, WATCH};
+use crate::judge::{BEAT, Judge, REPAIR, Verdict, WATCH};
 use crate::ledger::{Ledger, LedgerError};
 use crate::notes::{Notes, Place, Token};
 use bytes::Bytes;
@@ -123,12 +123,26 @@ impl Guard {
     /// # Errors
     /// [`StoreError::Refused`] if the cluster is stale, and [`StoreError::Failed`] while that is not known.
     pub async fn confirm(&self) -> Result<(), StoreError> {
+        let Shared { host, home, ledger, .. } = &*self.0;
+        let asked = host.clock.monotonic();
+        while !self.may_change().await? {
+            // If two processes write such a ledger at once, it lacks the note of a token until its writer repairs that.
+            if ledger.is_durable() || host.clock.monotonic().since(asked) >= REPAIR {
+                return Err(StoreError::Failed(format!("the {home} lacks this cluster's token")));
+            }
+            host.sleep(TICK).await;
+        }
+        Ok(())
+    }
+
+    /// Returns false if the cluster counts as the owner, but does not know the store's token.
+    async fn may_change(&self) -> Result<bool, StoreError> {
         let mut changes = self.standing();
         self.0.host.within(PATIENCE, async { drop(changes.wait_for(Standing::is_settled).await) }).await;
         let standing = changes.borrow().clone();
         match standing {
             Standing::Owner => Box::pin(self.0.renew_lease()).await,
-            Standing::Unguarded(_) => Ok(()),
+            Standing::Unguarded(_) => Ok(true),
             Standing::Unknown(error) => Err(error),
             Standing::Unchecked => {
                 Err(StoreError::Failed(format!("the owner of the {} is not known yet", self.0.home)))
@@ -226,10 +240,11 @@ impl Shared {
         self.host.within(RESPONSE_MAX, self.home.read()).await.ok_or_else(silent)?
     }
 
-    async fn renew_lease(&self) -> Result<(), StoreError> {
+    /// Returns whether the store has a token of this cluster.
+    async fn renew_lease(&self) -> Result<bool, StoreError> {
         let began = self.host.clock.monotonic();
         if self.confirmed.lock().is_some_and(|at| began.since(at) < LEASE) || planted::active(Bug::UnreadToken) {
-            return Ok(());
+            return Ok(true);
         }
         let token = self.read_token().await?;
         let is_accepted = || token.as_ref().is_some_and(|token| self.judge.lock().accepts(token));
@@ -238,10 +253,10 @@ impl Shared {
             self.judge.lock().notes.merge(&noted);
         }
         if !is_accepted() {
-            return Err(StoreError::Failed(format!("the {} lacks this cluster's token", self.home)));
+            return Ok(false);
         }
         *self.confirmed.lock() = Some(began);
-        Ok(())
+        Ok(true)
     }
 
     /// A failure changes no verdict. An owner still reads the token before each change.

@@ -12,7 +12,7 @@ pub const WATCH: Duration = Duration::from_secs(60);
 /// Time after which another process of the cluster advances the token in place of its writer.
 const RELIEF: Duration = Duration::from_secs(20);
 /// Time in which a writer repairs notes that a concurrent write has replaced.
-const REPAIR: Duration = Duration::from_secs(4);
+pub(crate) const REPAIR: Duration = Duration::from_secs(4);
 /// Most tokens that a power loss takes from a ledger in the page cache.
 const LOST_MAX: u64 = 4;
 

@@ -229,6 +229,22 @@ fn former_owner_changes_nothing_once_the_store_has_another_token() {
 }
 
 #[test]
+fn change_waits_until_a_peer_has_repaired_the_note_of_its_token() {
+    story(async |live| {
+        let owner = live.start("live", 1).await;
+        let token = r#"{"rank":{"generation":0,"number":2},"writer":"peer","site":"","boot":""}"#;
+        live.store.put(&key("token"), whole(token.into()), Put::Replace).await.unwrap();
+        let peer = live.clone();
+        let repair = async move {
+            peer.host.sleep(MOMENT / 3).await;
+            peer.write(&Notes::parse([&*peer.notes().text(), r#"{"writers":{"peer":2}}"#])).await.unwrap();
+        };
+        let _task = live.host.tasks.spawn("repair", Box::pin(repair));
+        assert_eq!(owner.guard.confirm().await, Ok(()));
+    });
+}
+
+#[test]
 fn stories_catch_the_planted_bugs() {
     let stories: [(Bug, fn()); 3] = [
         (Bug::SkippedWatch, fresh_copy_stays_stale_when_the_live_cluster_and_its_token_are_gone),
