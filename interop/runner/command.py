@@ -15,7 +15,7 @@ from . import (answers, applications, backups, cache, client, clients, cluster, 
                figures, groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
                quick, registry, registry_figures, repairs, rest, rules, s3_sink, security, share, sinks, sql, sql_figures, stored, stored_copies, stored_guarded,
                streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed, zones)
-from . import stored_stamps, stored_views, whole_path
+from . import stored_stamps, stored_views, view_figures, whole_path
 from .audit import run as run_audit
 from .audit import run_with_kafka as run_audit_with_kafka
 from .certificates import run as run_certificates
@@ -251,6 +251,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "share": share.run,
     "sql-figures": sql_figures.run,
     "select-figures": select_figures,
+    "view-figures": view_figures.run,
     "round-figures": round_figures,
     "share-figures": share.run_figures,
     "tier": tier.run,
@@ -322,10 +323,10 @@ def _parse(arguments):
     parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect, java-plugins and registry, rounds of streams-judge, seeds of drill, runs of distance-figures, and kills and seeds of sql (default 5)")
     parser.add_argument("--seed", type=int, default=1, help="of the lanes drill and sql, the first seed (default 1)")
     parser.add_argument("--minutes", type=float, default=4, help="of the lane drill, the time after which a seed begins no further event (default 4)")
-    parser.add_argument("--seconds", type=float, default=12, help="of the lanes neighbours and distance-figures, the time for which each load or latency is measured (default 12)")
+    parser.add_argument("--seconds", type=float, default=12, help="of the lanes neighbours, distance-figures and view-figures, the time for which each load or latency is measured (default 12)")
     parser.add_argument("--workers", default="1,2,8,64", help="of the lane neighbours, Ottla's worker threads in each run (default 1,2,8,64)")
     parser.add_argument("--megabytes", type=int, default=10_000, help="of the lane tier-figures, the size of the topic (default 10000)")
-    parser.add_argument("--records", type=int, help="of the lanes select-figures and sql-figures, the records of a topic (default 2000000); of neighbours, those that are searched (200000); "
+    parser.add_argument("--records", type=int, help="of the lanes select-figures, sql-figures and view-figures, the records of a topic (default 2000000); of neighbours, those that are searched (200000); "
                                                     "of distance-figures, those of a run (50000)")
     parser.add_argument("--peers", help="of the lane sql-figures, some of library,streams,flink (default all)")
     parser.add_argument("--nodes", help="of the lane cluster, the server of each node, such as ottla,ottla,kafka; "
@@ -339,7 +340,7 @@ def _parse(arguments):
     parser.add_argument("--only", help="of the lanes groups, transactions, network, outages, connect, java-plugins, kerberos, databases, sinks, mqtt, mongodb and truncations, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
                                        "`elections` of mixed; `move` of kill9; of drill, events such as kill+store-down,switch; of sql, parts such as errors,duckdb; "
-                                       "of neighbours, parts such as replay,memory; of stored, parts such as sql,stamps")
+                                       "of neighbours, parts such as replay,memory; of stored, parts such as sql,stamps; of view-figures, parts such as streams,idle")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
                         help="only fetch Apache Kafka's jars and print their classpath")
     parser.add_argument("--sources", type=pathlib.Path, metavar="DIRECTORY",

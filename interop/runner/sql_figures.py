@@ -63,13 +63,16 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
     checks = {f"first row, {form}": functools.partial(bench.first_row, form) for form in FORMATS}
     checks |= {f"{query} over {form}: equal results": functools.partial(bench.compare, query, form) for query in QUERIES for form in FORMATS}
     checks |= {f"idle queries: {query}": functools.partial(bench.idle, query) for query in QUERIES}
-    checks |= {"state: restart and read by key": lambda: StateBench(bench.node, bench.kafka).sizes(),
-               "state: memory": lambda: StateBench(bench.node, bench.kafka).memory()}
+    checks |= {"state: change, restart and read by key": lambda: StateBench(bench.node, bench.kafka, "TABLE").sizes(),
+               "state: memory": lambda: StateBench(bench.node, bench.kafka, "TABLE").memory()}
     return all(tally.check(name, check) for name, check in checks.items() if (options.only or "") in name)
 
 
 class Bench:
     """A broker with a registry, and the bids and auctions in both formats."""
+
+    COMMIT_MS = 100
+    JVM_FLAGS: tuple[str, ...] = ()
 
     def __init__(self, folder: pathlib.Path, bids: int, peers: list[str]) -> None:
         self.bids = bids
@@ -144,11 +147,14 @@ class Bench:
     def _stored(self, query: str, form: str, topic: str, start: str = "earliest") -> Iterator[tuple[Process, float, str]]:
         kind, _, select = QUERIES[query]
         before_s = cpu_s(self.worker.running().pid)
-        create = f"SET 'auto.offset.reset'='{start}'; SET 'commit.interval.ms'='100'; CREATE {kind} {topic} AS {select.format(form)}"
+        create = f"SET 'auto.offset.reset'='{start}'; SET 'commit.interval.ms'='{self.COMMIT_MS}'; CREATE {kind} {topic} AS {select.format(form)}"
         processes.output(self._sql(DECLARATIONS.format(form) + create))
-        [connector] = (name for name in self.worker.call("GET", "/connectors").body if f"_{topic}_" in name.upper().replace("-", "_"))
-        yield self.worker.running(), before_s, f"connect-{connector}"
+        yield self.worker.running(), before_s, self._group(topic)
         processes.output(self._sql(f"DROP {kind} {topic}"))
+
+    def _group(self, topic: str) -> str:
+        [connector] = (name for name in self.worker.call("GET", "/connectors").body if f"_{topic}_" in name.upper().replace("-", "_"))
+        return f"connect-{connector}"
 
     @contextlib.contextmanager
     def _rust(self, query: str, form: str, topic: str) -> Iterator[tuple[Process, float, str]]:
@@ -160,7 +166,7 @@ class Bench:
     def _java(self, query: str, form: str, topic: str) -> Iterator[tuple[Process, float, str]]:
         schema_id = self._register(topic, QUERIES[query][1]) if form == "avro" else 0
         before_s = cpu_s(self._jvm.pid)
-        self._jvm.write("\t".join([query, form, self.node.address, topic, str(self.node.directory / "java"), f"{schema_id}\n"]))
+        self._jvm.write("\t".join([query, form, self.node.address, topic, str(self.node.directory / "java"), str(schema_id), f"{self.COMMIT_MS}\n"]))
         yield self._jvm, before_s, topic
         self._jvm.write("close\n")
         while self._jvm.read_line() != "closed":
@@ -169,25 +175,30 @@ class Bench:
     @functools.cached_property
     def _jvm(self) -> Process:
         classpath = cache.classes(REPOSITORY / "bench" / "clients" / "nexmark", "streams")
-        return Process([*peer.command(classpath, ["-Xmx1g"]), "Nexmark"], self.node.directory / "java.log", stdin=PIPE, stdout=PIPE)
+        return Process([*peer.command(classpath, ["-Xmx1g", *self.JVM_FLAGS]), "Nexmark"], self.node.directory / "java.log", stdin=PIPE, stdout=PIPE)
 
     @contextlib.contextmanager
     def _flink(self, query: str, form: str, topic: str) -> Iterator[tuple[Process, float, None]]:
-        """Planning the job and starting its cluster do not count."""
-        statements = FlinkScript(self.node.address, self.registry, form, RECORDS).statements(query, QUERIES[query][1], topic)
+        with self._flink_job(FlinkScript(self.node.address, self.registry, form, RECORDS).statements(query, QUERIES[query][1], topic)) as jvm:
+            before_s = cpu_s(jvm.pid)
+        yield jvm, before_s, None
+
+    @contextlib.contextmanager
+    def _flink_job(self, statements: list[str], *settings: str) -> Iterator[Process]:
+        """The block begins when the job is planned and its cluster has started, and its end waits for that of the job."""
+        checkpoints = [f"execution.checkpointing.dir={(self.node.directory / 'flink').as_uri()}", f"execution.checkpointing.interval={self.COMMIT_MS} ms"]
         jvm = self._flink_jvm
-        jvm.write("\t".join([(self.node.directory / "flink").as_uri(), *statements]) + "\n")
+        jvm.write("\t".join([";".join([*checkpoints, *settings]), *statements]) + "\n")
         while jvm.read_line() != "started":
             pass
-        before_s = cpu_s(jvm.pid)
+        yield jvm
         while jvm.read_line() != "finished":
             pass
-        yield jvm, before_s, None
 
     @functools.cached_property
     def _flink_jvm(self) -> Process:
         classpath = cache.classes(REPOSITORY / "bench" / "clients" / "flink", "flink")
-        return Process([*peer.command(classpath, ["-Xmx2g"]), "FlinkStatements"], self.node.directory / "flink.log", stdin=PIPE, stdout=PIPE)
+        return Process([*peer.command(classpath, ["-Xmx2g", *self.JVM_FLAGS]), "FlinkStatements"], self.node.directory / "flink.log", stdin=PIPE, stdout=PIPE)
 
     def _fill(self, form: str) -> None:
         if form not in self.written:

@@ -1,4 +1,4 @@
-"""The queries of the lane `sql-figures` in Flink SQL.
+"""The queries of the lanes `sql-figures` and `view-figures` in Flink SQL.
 
 The sources end at the last record, so that the last window closes and the join does not wait for a later auction.
 Flink's windows write only their final rows, which is less work than the changes that the other sides write at each commit.
@@ -28,17 +28,26 @@ class FlinkScript:
 
     def statements(self, query: str, record: str, topic: str) -> list[str]:
         key_type, select = QUERIES[query]
+        results = self._results(f"id {key_type}, {TIME}, {self._fields(record)}", topic, {"connector": "kafka", "key.fields": "id"})
+        return [*self._sources(topic, f", {TIME}, {WATERMARK}"), results, f"INSERT INTO results {select}"]
+
+    def view(self, select: str, topic: str) -> list[str]:
+        """Keeps the rows of a query up to date, which returns a number as its key and then a total. It needs no times."""
+        results = self._results("id BIGINT, total BIGINT, PRIMARY KEY (id) NOT ENFORCED", topic, {"connector": "upsert-kafka"})
+        return [*self._sources(topic, ""), results, f"INSERT INTO results {select}"]
+
+    def _sources(self, topic: str, times: str) -> list[str]:
         source = {"scan.bounded.mode": "latest-offset", "properties.group.id": topic, "properties.isolation.level": "read_committed"}
         return [
-            self._table("bids", f"auction BIGINT, {TIME}, {self._fields('Bid')}, {WATERMARK}",
+            self._table("bids", f"auction BIGINT, {self._fields('Bid')}{times}",
                         source | {"connector": "kafka", "topic": f"bids_{self.form}", "key.fields": "auction", "scan.startup.mode": "earliest-offset"}),
-            self._table("auctions", f"id BIGINT, {TIME}, {self._fields('Auction')}, {WATERMARK}, PRIMARY KEY (id) NOT ENFORCED",
+            self._table("auctions", f"id BIGINT, {self._fields('Auction')}{times}, PRIMARY KEY (id) NOT ENFORCED",
                         source | {"connector": "upsert-kafka", "topic": f"auctions_{self.form}"}),
-            self._table("results", f"id {key_type}, {TIME}, {self._fields(record)}",
-                        {"connector": "kafka", "topic": topic, "key.fields": "id", "sink.delivery-guarantee": "exactly-once",
-                         "sink.transactional-id-prefix": topic, "sink.transaction-naming-strategy": "POOLING", "properties.transaction.timeout.ms": "600000"}),
-            f"INSERT INTO results {select}",
         ]
+
+    def _results(self, columns: str, topic: str, options: dict[str, str]) -> str:
+        return self._table("results", columns, options | {"topic": topic, "sink.delivery-guarantee": "exactly-once", "sink.transactional-id-prefix": topic,
+                                                          "sink.transaction-naming-strategy": "POOLING", "properties.transaction.timeout.ms": "600000"})
 
     def _fields(self, record: str) -> str:
         return ", ".join(f"`{name}` {TYPES[kind]}" for name, kind in self.records[record].items())

@@ -21,13 +21,14 @@ import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.Topology;
 import org.apache.kafka.streams.kstream.Consumed;
+import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.kstream.Produced;
 import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.kstream.WindowedSerdes;
 
-/** The queries of the lane `sql-figures` with Kafka Streams. */
+/** The queries of the lanes `sql-figures` and `view-figures` with Kafka Streams. */
 final class Nexmark {
     private static final long HIGH_PRICE = 5000;
     private static final Duration WINDOW = Duration.ofSeconds(10);
@@ -82,7 +83,7 @@ final class Nexmark {
         }
     }
 
-    /** A line QUERY FORMAT ADDRESS ID STATE SCHEMA_ID starts a run, and the next line ends it. All runs share the compiled code. */
+    /** A line QUERY FORMAT ADDRESS ID STATE SCHEMA_ID COMMIT_MS starts a run, and the next line ends it. All runs share the compiled code. */
     public static void main(String[] none) {
         Scanner lines = new Scanner(System.in);
         while (lines.hasNextLine()) {
@@ -92,7 +93,7 @@ final class Nexmark {
             settings.put(StreamsConfig.APPLICATION_ID_CONFIG, words[3]);
             settings.put(StreamsConfig.STATE_DIR_CONFIG, words[4]);
             settings.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, StreamsConfig.EXACTLY_ONCE_V2);
-            settings.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 100);
+            settings.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, words[6]);
             settings.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 10 << 20);
             Topology topology = topology(words[0], new Format(words[1], Integer.parseInt(words[5])), words[3]);
             try (KafkaStreams streams = new KafkaStreams(topology, settings)) {
@@ -124,9 +125,22 @@ final class Nexmark {
             case "join" -> bids.join(builder.table("auctions_" + format.name(), Consumed.with(Serdes.Long(), auction)),
                             (left, right) -> new ItemBid(left.bidder(), left.price(), right.item(), right.seller()))
                     .to(result, Produced.with(Serdes.Long(), format.of(ItemBid.class, null)));
+            case "auction" -> totals(bids, Serdes.Long(), format, result);
+            case "channel" -> totals(bids.selectKey((key, value) -> value.channel()), Serdes.String(), format, result);
+            case "bidder" -> totals(bids.selectKey((key, value) -> value.bidder()), Serdes.Long(), format, result);
             default -> throw new IllegalArgumentException(query);
         }
         return builder.build();
+    }
+
+    /** If the key has changed, only the price goes through the topic ID-prices-repartition. */
+    private static <K> void totals(KStream<K, Bid> bids, Serde<K> key, Format format, String result) {
+        bids.mapValues(Bid::price)
+                .groupByKey(Grouped.with("prices", key, Serdes.Long()))
+                .reduce(Long::sum)
+                .toStream()
+                .mapValues(sum -> new BidTotal(sum))
+                .to(result, Produced.with(key, format.of(BidTotal.class, null)));
     }
 
     private static <T> Serde<T> json(Class<T> type) {
