@@ -125,6 +125,9 @@ impl Binder<'_> {
             }
             _ => return Err(term.span.error("only an aggregate or a function such as ROW_NUMBER has OVER")),
         };
+        if bound.site().is_some_and(|site| site.marks_subtotals()) {
+            return Err(term.span.error("GROUPING has no OVER; it takes keys of GROUP BY"));
+        }
         if bound
             .find(&|part| {
                 part.site().is_some_and(|site| site.modifiers.is_distinct || !site.modifiers.order.is_empty())

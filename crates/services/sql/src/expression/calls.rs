@@ -141,6 +141,12 @@ impl Binder<'_> {
             types = vec![SqlType::BigInt];
         }
         let Resolution { parameters, result } = function.resolve(&types).ok_or_else(|| {
+            if function.resolve(&Vec::from_iter(types.iter().map(without_months))).is_some() {
+                return span.error(format!(
+                    "{} with months is not supported, because they have no fixed length; ::interval makes each month 30 days",
+                    function.name
+                ));
+            }
             let given: Vec<String> = types.iter().map(SqlType::to_string).collect();
             misfit(function, span, &format!("({})", given.join(", ")))
         })?;
@@ -232,6 +238,10 @@ impl Binder<'_> {
             None => Ok(body),
         }
     }
+}
+
+fn without_months(of: &SqlType) -> SqlType {
+    if *of == SqlType::CalendarInterval { SqlType::Interval } else { of.clone() }
 }
 
 fn is_option(literal: &Value) -> bool {

@@ -65,8 +65,11 @@ pub static SUBJECTS: [(&str, &[SqlFunction]); 13] = [
 ];
 
 /// Functions of other databases, each with what to do instead.
-const UNSUPPORTED: [(&str, &str); 2] =
-    [("STRFTIME", "use TO_CHAR or FORMAT_TIMESTAMP"), ("TUMBLE", "group by DATE_BIN")];
+const UNSUPPORTED: [(&str, &str); 3] = [
+    ("REGEXP_SUBSTR", "use REGEXP_EXTRACT(pattern, text)"),
+    ("STRFTIME", "use TO_CHAR or FORMAT_TIMESTAMP"),
+    ("TUMBLE", "group by DATE_BIN"),
+];
 
 /// The names that PostgreSQL and DuckDB have for functions, each with its name here.
 const SYNONYMS: [(&str, &str); 32] = [

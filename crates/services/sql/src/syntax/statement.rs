@@ -34,7 +34,7 @@ const USE_CONNECTORS: &str = "use ottla connectors";
 const USE_MATERIALIZED: &str = "write MATERIALIZED VIEW";
 
 /// Statements of ksqlDB and of other databases, each with what to do instead.
-const UNSUPPORTED: [(&str, &str); 19] = [
+const UNSUPPORTED: [(&str, &str); 20] = [
     ("CREATE SOURCE CONNECTOR", USE_CONNECTORS),
     ("CREATE SINK CONNECTOR", USE_CONNECTORS),
     ("CREATE VIEW", USE_MATERIALIZED),
@@ -43,6 +43,7 @@ const UNSUPPORTED: [(&str, &str); 19] = [
     ("DESCRIBE CONNECTOR", USE_CONNECTORS),
     ("SHOW CONNECTORS", USE_CONNECTORS),
     ("LIST CONNECTORS", USE_CONNECTORS),
+    ("SHOW CREATE", "EXPLAIN name shows the statement of a stored query or view, and DESCRIBE name the columns"),
     ("PRINT", "use SELECT * FROM the topic, or ottla consume"),
     ("RUN SCRIPT", "use ottla sql --file"),
     ("DEFINE", "put the values into the statements"),
@@ -200,10 +201,23 @@ impl SqlParser<'_> {
         } else if self.sees_query() {
             StatementTree::ExplainSelect(self.select()?)
         } else {
-            StatementTree::ExplainQuery(self.topic_like()?)
+            StatementTree::ExplainQuery(self.explained_query()?)
         };
         self.takes("EXTENDED");
         Ok(tree)
+    }
+
+    /// A query may be called `CREATE` or `INSERT`, so only a further word shows that a statement begins here.
+    fn explained_query(&mut self) -> Checked<Identifier> {
+        let name = self.topic_like()?;
+        let is_statement = !name.is_quoted && ["CREATE", "INSERT"].contains(&name.name().as_str());
+        if is_statement && *self.peek(0) != TokenKind::End && !self.sees("EXTENDED") {
+            return Err(name.span.error(format!(
+                "EXPLAIN {} is not supported; write EXPLAIN before its SELECT, or before the name of a stored query or view",
+                name.name()
+            )));
+        }
+        Ok(name)
     }
 
     fn relation_kind(&mut self) -> Checked<RelationKind> {
