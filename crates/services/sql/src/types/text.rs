@@ -4,7 +4,6 @@ use super::{SqlType, decimal, time};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_connector::Value;
 use ottla_java::float;
-use std::fmt::Write;
 
 impl SqlType {
     /// Returns a value of this type as `CAST(… AS STRING)` does. Bytes are Base64.
@@ -48,8 +47,8 @@ impl SqlType {
             |text: &str| text.bytes().fold(false, |any, byte| any | matches!(byte, ..b' ' | b'"' | b'\\'));
         match value {
             Value::String(text) if !has_escapes(text) => out.extend(["\"", text, "\""]),
-            Value::Int32(number) => _ = write!(out, "{number}"),
-            Value::Int64(number) if !self.counts_ms() => _ = write!(out, "{number}"),
+            Value::Int32(number) => *out += itoa::Buffer::new().format(*number),
+            Value::Int64(number) if !self.counts_ms() => *out += itoa::Buffer::new().format(*number),
             other => *out += &self.json(other),
         }
     }

@@ -35,12 +35,14 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads an `int` or a `long`.
+    #[inline]
     pub fn long(&mut self) -> Option<i64> {
         let zigzag = decode_varint(&mut self.0).ok()?;
         Some((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed())
     }
 
     /// Reads a length, or the position of a symbol or a branch.
+    #[inline]
     pub fn count(&mut self) -> Option<usize> {
         self.long()?.try_into().ok()
     }
@@ -56,11 +58,13 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads a `fixed` of this size.
+    #[inline]
     pub fn fixed(&mut self, size: usize) -> Option<&'a [u8]> {
         self.0.split_off(..size)
     }
 
     /// Reads `bytes`.
+    #[inline]
     pub fn bytes(&mut self) -> Option<&'a [u8]> {
         let size = self.count()?;
         self.fixed(size)

@@ -149,7 +149,7 @@ impl<'a> Walk<'a> {
             Kind::Double => Content::Double(self.cursor.double()?),
             Kind::Bytes => Content::Bytes(self.cursor.bytes()?),
             Kind::Fixed(size) => Content::Bytes(self.cursor.fixed(*size)?),
-            Kind::String => Content::String(String::from_utf8_lossy(self.cursor.bytes()?)),
+            Kind::String => Content::String(lossy_text(self.cursor.bytes()?)),
             Kind::Enum { symbols, .. } => Content::String(symbols.get(self.cursor.count()?)?.into()),
             Kind::Record { fields, .. } => Content::Record(fields, self.record(fields, visitor)?),
             Kind::Array(items) => Content::Array(
@@ -239,6 +239,12 @@ impl<'a> Walk<'a> {
     fn spend(&mut self, bytes: usize) -> Option<()> {
         self.budget.spend(bytes).map_err(|limit| self.limit = Some(limit)).ok()
     }
+}
+
+/// Like [`String::from_utf8_lossy`], which checks valid text several times slower.
+#[inline]
+fn lossy_text(bytes: &[u8]) -> Cow<'_, str> {
+    str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed)
 }
 
 #[cfg(test)]
