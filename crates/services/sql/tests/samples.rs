@@ -28,6 +28,7 @@ impl ConnectApi for NoWorkers {
 #[derive(Default)]
 struct ShownRows {
     columns: Vec<ResultColumn>,
+    /// Each row, and "a part" for the warning that unread records could change a type.
     rows: Vec<String>,
 }
 
@@ -51,16 +52,22 @@ impl ResultSink for ShownRows {
 
     fn done(&mut self, _: &str) {}
 
-    fn warn(&mut self, _: &str) {}
+    fn warn(&mut self, sentence: &str) {
+        self.rows.extend(sentence.starts_with("The query has read only a part").then(|| "a part".to_owned()));
+    }
 }
 
 /// Returns a broker whose topic `t` has the price 11 in each record, except for one with these members.
 async fn with_unusual(members: &str) -> (Broker, Client) {
+    with_records(RECORDS, members).await
+}
+
+async fn with_records(count: usize, members: &str) -> (Broker, Client) {
     let broker = Broker::start().await;
     let client = Client::connect(broker.address()).await.unwrap();
     client.admin().create(Topic::named("t")).await.unwrap();
     let producer = client.producer().start().await.unwrap();
-    for id in 0..RECORDS {
+    for id in 0..count {
         let value = format!(r#"{{"id":{id},{}}}"#, if id == MIDDLE { members } else { r#""price":11,"note":null"# });
         drop(producer.enqueue(NewRecord::to("t").value(&value)).await.unwrap());
     }
@@ -88,10 +95,31 @@ async fn statement_finds_the_fields_that_no_sample_shows() {
         ("SELECT id FROM t WHERE prize = 7", "1500"),
         ("SELECT SUM(note->n) FROM t", "4"),
         ("SELECT p / 2 FROM (SELECT price AS p FROM t) LIMIT 1", "5.5"),
+        ("SELECT b / 2 FROM (SELECT * FROM t) u(a, b) LIMIT 1", "5.5"),
+        ("SELECT price::text FROM t WHERE ROWOFFSET = 1", "11.0"),
+        ("SELECT 'p' || price FROM t EMIT CHANGES LIMIT 1", "p11.0"),
+        ("SELECT TO_JSON_STRING(ARRAY[price]) FROM t LIMIT 1", "[11.0]"),
+        ("SELECT ARRAY[price]::ARRAY<STRING> FROM t LIMIT 1", "[11.0]"),
+        ("SELECT (price * 1.50)::text FROM t LIMIT 1", "16.5"),
         ("SELECT price, ROWOFFSET / 2 FROM t LIMIT 1", "11|0"),
         ("SELECT (SELECT COUNT(*) FROM t WHERE prize = 7) FROM (SELECT 7 AS prize)", "1"),
     ] {
         assert_eq!(rows(&client, select).await, Ok(vec![expected.to_owned()]), "{select}");
+    }
+}
+
+#[tokio::test]
+async fn part_of_a_large_topic_is_divided_or_printed_only_with_a_warning() {
+    let (_broker, client) = with_records(100_001, r#""price":10.5"#).await;
+
+    for (select, expected) in [
+        ("SELECT price / 2 FROM t LIMIT 1", &["5", "a part"][..]),
+        ("SELECT price::text FROM t WHERE ROWOFFSET = 1", &["11", "a part"]),
+        ("SELECT price / 2 FROM t EMIT CHANGES LIMIT 1", &["5", "a part"]),
+        ("SELECT price::text FROM t WHERE id = 2000", &["11.0"]),
+        ("SELECT price::bigint::text, price::double / 2, LEFT('abc', price) FROM t LIMIT 1", &["11|5.5|abc"]),
+    ] {
+        assert_eq!(rows(&client, select).await.unwrap(), expected, "{select}");
     }
 }
 

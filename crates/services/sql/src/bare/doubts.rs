@@ -179,10 +179,11 @@ impl RecordDoubts {
         }
     }
 
-    /// A field that is no column matters to a query that reads all columns, or whose statement may have meant it by a name.
+    /// A field that is no column matters to a query that reads all columns of a `*`, or whose statement may have meant it by a name.
     fn check_names<'a>(&mut self, source: &PlannedSource, names: impl Iterator<Item = &'a str>) -> Checked<()> {
         let Relation { topic, value, .. } = &source.relation;
-        let reads_all = used_columns(source).count() == value.columns.len();
+        let starred = used_columns(source).filter(|(name, _)| self.uses.starred.contains(name));
+        let reads_all = starred.count() == value.columns.len();
         let is_column = |at: usize, name: &str| {
             value.columns.iter().cycle().skip(at).take(value.columns.len()).any(|it| it.0 == name)
         };

@@ -111,16 +111,23 @@ impl TopicSurvey {
         self.values.count > 0
     }
 
-    /// Returns whether a part of plain JSON is wanted, and all fields on the way to it are named.
-    pub(crate) fn has_field(&self, is_named: &dyn Fn(&str) -> bool, is_wanted: fn(&SqlType) -> bool) -> bool {
-        fn has(of: &SqlType, is_named: &dyn Fn(&str) -> bool, is_wanted: fn(&SqlType) -> bool) -> bool {
+    /// Returns whether a part of plain JSON is always null, and all fields on the way to it are named.
+    pub(crate) fn lacks_value(&self, is_named: &dyn Fn(&str) -> bool) -> bool {
+        fn lacks(of: &SqlType, is_named: &dyn Fn(&str) -> bool) -> bool {
             match of {
-                SqlType::Array(inner) | SqlType::Map(_, inner) => has(inner, is_named, is_wanted),
-                SqlType::Struct(all) => all.iter().any(|(name, of)| is_named(name) && has(of, is_named, is_wanted)),
-                leaf => is_wanted(leaf),
+                SqlType::Array(inner) | SqlType::Map(_, inner) => lacks(inner, is_named),
+                SqlType::Struct(all) => all.iter().any(|(name, of)| is_named(name) && lacks(of, is_named)),
+                leaf => *leaf == SqlType::Null,
             }
         }
-        self.is_plain_json() && has(&self.shape.of, is_named, is_wanted)
+        self.is_plain_json() && lacks(&self.shape.of, is_named)
+    }
+
+    /// Returns whether a used column of plain JSON has integers, at any depth.
+    pub(crate) fn has_integers(&self, is_used: &dyn Fn(&str) -> bool) -> bool {
+        let SqlType::Struct(columns) = &self.shape.of else { return false };
+        self.is_plain_json()
+            && columns.iter().any(|(name, of)| is_used(name) && of.contains(|part| *part == SqlType::BigInt))
     }
 
     fn is_plain_json(&self) -> bool {

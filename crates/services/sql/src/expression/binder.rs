@@ -9,6 +9,7 @@ use crate::types::{
 };
 use ottla_connector::Value;
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 
 /// What the meaning of a term depends on, beside the names in it.
 #[derive(Clone, Copy, Default)]
@@ -34,6 +35,8 @@ pub(crate) struct Binder<'a> {
     pub(super) types: &'a NamedTypes,
     /// The parameters of the lambdas around the term, the innermost last.
     pub(super) parameters: Vec<(String, SqlType)>,
+    /// The start and the end of each cast so far. The statement fixes the type of an expression with such a span.
+    pub(super) casts: BTreeSet<[usize; 2]>,
     pub(crate) rules: BindingRules<'a>,
     /// Those that `OVER` can name.
     pub(crate) windows: &'a [NamedWindow],
@@ -41,7 +44,7 @@ pub(crate) struct Binder<'a> {
 
 impl<'a> Binder<'a> {
     pub(crate) fn new(scope: &'a ColumnScope, types: &'a NamedTypes, rules: BindingRules<'a>) -> Binder<'a> {
-        Binder { scope, types, parameters: Vec::new(), rules, windows: &[] }
+        Binder { scope, types, parameters: Vec::new(), casts: BTreeSet::new(), rules, windows: &[] }
     }
 
     pub(crate) fn condition(&mut self, term: &Term) -> Checked<Expression> {
@@ -85,7 +88,7 @@ impl<'a> Binder<'a> {
         if bound.of.is_too_large() {
             return Err(term.span.error("the type of this expression has too many levels or parts"));
         }
-        self.note_text(&bound);
+        self.note_casts(term, &bound);
         if !self.rules.is_transient {
             bound.cut_to_ms();
         }

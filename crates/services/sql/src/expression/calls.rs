@@ -155,6 +155,7 @@ impl Binder<'_> {
                 function.check_literal(at, text).map_err(|why| argument.span.error(why))?;
             }
         }
+        self.note_call(function.name, &arguments);
         let mut operands = Vec::new();
         let mut literals = Vec::new();
         for (argument, parameter) in arguments.into_iter().zip(parameters) {

@@ -2,69 +2,86 @@
 
 use super::binder::Binder;
 use super::{Expression, Operator};
+use crate::syntax::tree::{Term, TermForm};
 use crate::types::SqlType;
 use std::collections::BTreeSet;
+
+/// The functions that write the numbers within their first argument into a text.
+const PRINTING: [&str; 4] = ["TO_JSON_STRING", "JSON_EMBED", "ARRAY_JOIN", "ARRAY_TO_STRING"];
+
+/// The functions whose result is an integer, whatever the types of their rows are.
+const COUNTING: [&str; 5] = ["COUNT", "ROW_NUMBER", "RANK", "DENSE_RANK", "NTILE"];
 
 #[derive(Clone, Default)]
 pub(crate) struct NameUses {
     /// The columns and the fields that the statement names, as their sources spell them.
     pub(crate) found: BTreeSet<String>,
+    /// The columns that a `*` stands for.
+    pub(crate) starred: BTreeSet<String>,
     /// The names that stand without their source, as they were typed.
     pub(crate) unqualified: BTreeSet<String>,
     /// Those of them that a subquery has taken from a query around it.
     pub(crate) outer: BTreeSet<String>,
-    /// The divisions of integers that are computed from the columns of an undeclared source.
-    pub(crate) integer_divisions: usize,
-    /// The types of the values with such integers that become texts.
-    printed_types: Vec<SqlType>,
+    /// How often the statement divides or prints an integer of an undeclared source. The same number gives another result there
+    /// as a `DOUBLE`.
+    pub(crate) integer_uses: usize,
 }
 
-impl NameUses {
-    /// Returns whether the statement gives a whole number another result than it did with narrower columns.
-    pub(crate) fn changes_rows(&self, narrower: &NameUses) -> bool {
-        self.integer_divisions < narrower.integer_divisions || self.printed_types != narrower.printed_types
-    }
-}
-
-fn is_integer(of: &SqlType) -> bool {
-    matches!(of, SqlType::Integer | SqlType::BigInt)
+/// Counts the integers and the decimals within a type.
+fn exact_numbers(of: &SqlType) -> usize {
+    usize::from(of.is_number() && *of != SqlType::Double) + of.parts().into_iter().map(exact_numbers).sum::<usize>()
 }
 
 impl Binder<'_> {
-    pub(super) fn note(&self, change: impl FnOnce(&mut NameUses)) {
+    pub(crate) fn note(&self, change: impl FnOnce(&mut NameUses)) {
         if let Some(uses) = self.rules.uses {
             change(&mut uses.borrow_mut());
         }
     }
 
     pub(super) fn note_division(&self, quotient: &Expression) {
-        let is_doubtful = is_integer(&quotient.of) && self.has_sampled_integer(quotient);
-        self.note(|uses| uses.integer_divisions += usize::from(is_doubtful));
-    }
-
-    /// The operand of a concatenation has a cast around it.
-    pub(super) fn note_text(&self, text: &Expression) {
-        if !text.of.is_text() {
-            return;
-        }
-        let is_printing =
-            |it: &&Expression| it.of.is_text() && matches!(it.operator, Operator::Cast | Operator::Call(_));
-        let values = text.operands.iter().chain([text]).filter(is_printing).flat_map(|printing| &printing.operands);
-        for value in values.filter(|value| value.of.contains(is_integer) && self.has_sampled_integer(value)) {
-            self.note(|uses| uses.printed_types.push(value.of.clone()));
+        if matches!(quotient.of, SqlType::Integer | SqlType::BigInt) {
+            self.note_integers(quotient);
         }
     }
 
-    /// The column of a query counts too, because that query may read an undeclared topic.
-    fn has_sampled_integer(&self, value: &Expression) -> bool {
+    pub(super) fn note_call(&self, function: &str, arguments: &[Expression]) {
+        if let Some(printed) = arguments.first().filter(|_| PRINTING.contains(&function)) {
+            self.note_integers(printed);
+        }
+    }
+
+    /// Notes the casts of a bound term. The operand of a concatenation has a cast around it.
+    pub(super) fn note_casts(&mut self, term: &Term, bound: &Expression) {
+        if matches!(term.form, TermForm::Cast(_) | TermForm::RoundingCast(_)) {
+            self.casts.insert([term.span.start, term.span.end]);
+        }
+        let is_printing = |it: &&Expression| it.operator == Operator::Cast && it.of.contains(SqlType::is_text);
+        for printed in bound.operands.iter().chain([bound]).filter(is_printing).flat_map(|cast| &cast.operands) {
+            self.note_integers(printed);
+        }
+    }
+
+    fn note_integers(&self, value: &Expression) {
+        self.note(|uses| uses.integer_uses += if self.has_sampled_type(value) { exact_numbers(&value.of) } else { 0 });
+    }
+
+    /// Returns whether a fraction in some record could turn a part of a value into a `DOUBLE`. The column of a query counts
+    /// too, because that query may read an undeclared topic.
+    fn has_sampled_type(&self, value: &Expression) -> bool {
         match &value.operator {
+            _ if exact_numbers(&value.of) == 0 || self.casts.contains(&[value.span.start, value.span.end]) => false,
             Operator::Column(_) | Operator::Parameter(_) | Operator::Subquery(_) => {
                 let mut own = self.scope.columns.iter().filter(|column| column.value == *value);
                 let is_declared = |source| self.scope.declared.contains(&source);
-                value.of.contains(is_integer) && own.all(|it| it.is_listed && !it.source.is_some_and(is_declared))
+                own.all(|it| it.is_listed && !it.source.is_some_and(is_declared))
             }
-            Operator::Call(site) if site.function.name == "COUNT" || site.counts_members() => false,
-            _ => value.operands.iter().any(|operand| self.has_sampled_integer(operand)),
+            Operator::Call(site) | Operator::Over(site, _)
+                if COUNTING.contains(&site.function.name) || site.counts_members() =>
+            {
+                false
+            }
+            _ => value.operands.iter().any(|operand| self.has_sampled_type(operand)),
         }
     }
 }

@@ -36,7 +36,7 @@ impl<'a> Projector<'a> {
 
     pub(crate) fn add(&mut self, item: &SelectItem, binder: &mut Binder<'_>) -> Checked<()> {
         match item {
-            SelectItem::All(source, span) => self.add_all(source.as_ref(), *span, binder.rules.is_transient)?,
+            SelectItem::All(source, span) => self.add_all(source.as_ref(), *span, binder)?,
             SelectItem::Fields(term) => self.add_fields(&binder.bind(term)?)?,
             SelectItem::One(term, alias) => {
                 let value = binder.bind(term)?;
@@ -64,8 +64,9 @@ impl<'a> Projector<'a> {
         }
     }
 
-    fn add_all(&mut self, source: Option<&Identifier>, span: Span, has_bounds: bool) -> Checked<()> {
+    fn add_all(&mut self, source: Option<&Identifier>, span: Span, binder: &Binder<'_>) -> Checked<()> {
         let scope = self.scope;
+        let has_bounds = binder.rules.is_transient;
         let source = source.map(|name| scope.source(name).ok_or_else(|| scope.unknown_source(name))).transpose()?;
         let is_bound = |column: &ScopeColumn| column.source.is_some() && column.name.starts_with("WINDOW");
         let is_merged = |column: &ScopeColumn| {
@@ -82,6 +83,7 @@ impl<'a> Projector<'a> {
             .filter(|column| (column.is_listed || has_bounds && is_bound(column)) && !is_merged(column));
         for column in columns.filter(|column| source.is_none() || column.source == source) {
             let name = if scope.sources.len() > 1 { self.qualified(column) } else { column.name.clone() };
+            binder.note(|uses| _ = uses.starred.insert(column.name.clone()));
             self.plain_names.push(column.name.clone());
             self.outputs.push(OutputColumn { name, value: Expression { span, ..column.value.clone() } });
         }

@@ -105,7 +105,12 @@ impl FollowingQuery<'_> {
     fn read_stored(&mut self, records: &ClusterRecords<'_>) -> Flow {
         let skips_streams = self.session.settings.is(&OFFSET_RESET, "latest");
         let is_wanted = |source: &Relation| !skips_streams || source.kind == RelationKind::Table;
-        self.read(records, &RecordBounds::default(), &is_wanted, &mut Self::process)
+        let flow = self.read(records, &RecordBounds::default(), &is_wanted, &mut Self::process);
+        let sources = self.query.plan.sources.iter().map(|source| &source.relation);
+        for source in sources.filter(|source| matches!(flow, Err(EarlyEnd::Cancelled)) || !is_wanted(source)) {
+            self.session.topics.warning_of_part(&source.topic).iter().for_each(|warning| self.out.warn(warning));
+        }
+        flow
     }
 
     fn read(
@@ -186,7 +191,7 @@ impl FollowingQuery<'_> {
         let uses = RefCell::default();
         let plan = self.session.following_plan(self.select, sources, self.types, &uses)?;
         let plan = QueryPlan { gaps: self.query.plan.gaps.clone(), ..plan };
-        let changes_rows = uses.borrow().changes_rows(&self.doubts.uses);
+        let changes_rows = uses.borrow().integer_uses != self.doubts.uses.integer_uses;
         if changes_rows && self.out.has_rows() {
             return Err(changed_rows().into());
         }

@@ -19,7 +19,7 @@ pub(super) struct ClusterRecords<'a> {
     topics: &'a ClusterTopics,
     /// A statement that reads a topic twice sees the same records.
     known: RefCell<BTreeMap<String, (TopicDescription, Cursor)>>,
-    /// The warnings that no reader has got yet. None if open transactions are no reason for one.
+    /// The warnings that no reader has got yet. None if the reader takes no warnings.
     warnings: Option<RefCell<Vec<String>>>,
     by_key: Option<KeyReader<'a>>,
 }
@@ -29,7 +29,7 @@ impl<'a> ClusterRecords<'a> {
         ClusterRecords { topics, known: RefCell::default(), warnings: None, by_key: None }
     }
 
-    /// Lets readers know about an open transaction that hides later records.
+    /// Lets readers know about an open transaction that hides later records, and about types that unread records could change.
     pub(super) fn with_warnings(self) -> ClusterRecords<'a> {
         ClusterRecords { warnings: Some(RefCell::default()), ..self }
     }
@@ -67,15 +67,6 @@ impl<'a> ClusterRecords<'a> {
             *offsets = start..bounds.offsets.end().saturating_add(1).clamp(start, offsets.end);
         }
         Ok(Cursor(all))
-    }
-
-    /// Only a read of all records shows that an inferred column has no fractions.
-    fn warn_of_divisions(&self, topics: &[&str]) -> impl Iterator<Item = String> + use<> {
-        let unchecked =
-            Vec::from_iter(self.topics.samples.borrow_mut().divided.extract_if(.., |it| topics.contains(&&**it)));
-        unchecked.into_iter().map(|topic| format!(
-            "The query has read only a part of {topic}. A field that has no fraction there counts as an integer, so / drops its remainder. To keep it, divide by a number with a point."
-        ))
     }
 
     /// A stored query nearly always has an open transaction. Only one that is still open a moment later is worth a warning.
@@ -125,8 +116,10 @@ impl TopicRecords for ClusterRecords<'_> {
             None => Merge::new(&self.topics.client, &offsets, true).ordered_by(&time_of).run(&mut take_step),
         };
         let flow = ended.map_err(crate::error::SqlError::from)?.break_value().map_or(Ok(()), Err);
-        if matches!(flow, Err(EarlyEnd::Enough)) || flow.is_ok() && *bounds != RecordBounds::default() {
-            self.warn_of_divisions(topics).try_for_each(|warning| take(ReadEvent::Warning(warning)))?;
+        let is_cut_short = matches!(flow, Err(EarlyEnd::Enough | EarlyEnd::Cancelled));
+        if self.warnings.is_some() && (is_cut_short || flow.is_ok() && *bounds != RecordBounds::default()) {
+            let mut warnings = topics.iter().filter_map(|topic| self.topics.warning_of_part(topic));
+            warnings.try_for_each(|warning| take(ReadEvent::Warning(warning)))?;
         }
         flow
     }

@@ -11,7 +11,6 @@ use crate::formats::{SchemaHeaders, Widening};
 use crate::plan::Purpose;
 use crate::stored::{QueryChains, SourceOrigin, TableHistories, unknown_gaps};
 use crate::syntax::tree::Identifier;
-use crate::types::SqlType;
 use ottla_client::admin::{ClusterId, Configs, TopicDescription};
 use ottla_client::data::Part;
 use ottla_client::{Record, Wait};
@@ -31,7 +30,7 @@ const SAMPLE_BYTES_PER_END: usize = 4 << 20;
 const SEARCHED_BYTES_MAX: usize = 256 << 20;
 const MISSPELT_BYTES_MAX: usize = 8 << 20;
 
-/// The most records of a topic that is read once more to learn whether a division is one of integers.
+/// The most records of a topic that is read once more to learn whether a field has only integers.
 const CHECKED_RECORDS_MAX: i64 = 100_000;
 
 /// What the present statement has learned about its undeclared topics.
@@ -40,8 +39,8 @@ pub(super) struct StatementSamples {
     topics: BTreeMap<String, SampledTopic>,
     /// The topics that have no value from which columns could be inferred.
     empty: Vec<String>,
-    /// The topics whose integers the statement may divide, and that have more records than were read for their columns.
-    pub(super) divided: Vec<String>,
+    /// The topics whose integers the statement may divide or print, and that have more records than were read for their columns.
+    unchecked: Vec<String>,
 }
 
 struct SampledTopic {
@@ -92,28 +91,38 @@ impl ClusterTopics {
     }
 
     /// Adds further records to the samples where they leave open what the statement means: it has an unknown name, it names
-    /// a field that is null in all samples, or it divides a field that has no fraction in them. Returns whether it has read any.
+    /// a field that is null in all samples, or it divides or prints a field that has no fraction in them. Returns whether it has read any.
     pub(super) fn search(&self, uses: &NameUses, unknown: Option<UnknownName>) -> Checked<bool> {
-        let StatementSamples { topics, divided, .. } = &mut *self.samples.borrow_mut();
+        let StatementSamples { topics, unchecked, .. } = &mut *self.samples.borrow_mut();
         let is_named = |name: &str| uses.found.contains(name);
-        let lacks_value = |survey: &TopicSurvey| survey.has_field(&is_named, |of| *of == SqlType::Null);
+        let lacks_value = |survey: &TopicSurvey| survey.lacks_value(&is_named);
+        let is_used = |name: &str| is_named(name) || uses.starred.contains(name);
         let mut has_read = false;
-        divided.clear();
+        unchecked.clear();
         for (name, topic) in topics.iter_mut().filter(|(_, topic)| topic.searched_bytes < usize::MAX) {
-            let divides = uses.integer_divisions > 0 && topic.survey.has_field(&is_named, |of| *of == SqlType::BigInt);
+            let needs_integers = uses.integer_uses > 0 && topic.survey.has_integers(&is_used);
             let bytes = match unknown {
                 Some(UnknownName::Other) => SEARCHED_BYTES_MAX,
                 Some(UnknownName::Misspelt) => MISSPELT_BYTES_MAX,
-                None if divides && topic.offsets.count() <= CHECKED_RECORDS_MAX => SEARCHED_BYTES_MAX,
+                None if needs_integers && topic.offsets.count() <= CHECKED_RECORDS_MAX => SEARCHED_BYTES_MAX,
                 None => 0,
             };
             if bytes > topic.searched_bytes || lacks_value(&topic.survey) {
                 self.search_topic(name, topic, bytes, &lacks_value)?;
                 has_read = true;
             }
-            divided.extend(divides.then(|| name.clone()));
+            unchecked.extend(needs_integers.then(|| name.clone()));
         }
         Ok(has_read)
+    }
+
+    /// Returns the warning for a read of a part of a topic, once. Only all records show that a field has no fractions.
+    pub(super) fn warning_of_part(&self, topic: &str) -> Option<String> {
+        let unchecked = &mut self.samples.borrow_mut().unchecked;
+        unchecked.swap_remove(unchecked.iter().position(|it| it == topic)?);
+        Some(format!(
+            "The query has read only a part of {topic}. A field without a fraction there counts as an integer, so / drops its remainder and its text has no point. To choose its type, cast the field to BIGINT or DOUBLE."
+        ))
     }
 
     /// Reads at least so many first bytes of a topic, and goes on as long as the survey lacks something.

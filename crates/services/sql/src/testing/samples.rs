@@ -108,6 +108,7 @@ fn unusual_json_changes_no_result_in_silence_wherever_it_stands() {
         "SELECT n FROM t",
         "SELECT SUM(n / 2), MAX(n) FROM t",
         "SELECT n / 2 FROM t",
+        "SELECT COUNT(*) FROM t WHERE n::text = '11'",
         "SELECT COUNT(*) FROM t WHERE b",
         "SELECT s, COUNT(*) FROM t WHERE s <> '2026-03-01 10:00' GROUP BY s",
         "SELECT JSON_BUILD_OBJECT('s', s, 'o', o) FROM t",
@@ -175,6 +176,14 @@ fn subquery_does_not_take_an_unsampled_field_from_the_query_around_it() {
         let error = bench.with_samples(1, &select).err().unwrap();
         assert!(error.is_unknown_name() && error.to_string().starts_with("a subquery takes rare"), "{error}");
     }
+}
+
+#[test]
+fn only_a_star_lacks_an_unsampled_field() {
+    let bench = with_values([&br#"{"n":1}"#[..], br#"{"n":2,"rare":1}"#]);
+
+    assert_eq!(bench.with_samples(1, "SELECT SUM(n) FROM t").unwrap().warnings.len(), 0);
+    assert_eq!(bench.with_samples(1, "SELECT * FROM t").unwrap().warnings.len(), 1);
 }
 
 #[test]

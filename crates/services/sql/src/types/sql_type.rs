@@ -216,7 +216,7 @@ impl SqlType {
     }
 
     /// Returns the types directly within this one.
-    fn parts(&self) -> Vec<&SqlType> {
+    pub(crate) fn parts(&self) -> Vec<&SqlType> {
         match self {
             SqlType::Array(items) => vec![items],
             SqlType::Map(keys, values) => vec![keys, values],
