@@ -26,6 +26,8 @@ from .site import BROKER, SqlSite, ordered, single_node, start_services
 Rows = list[tuple[Any, ...]]
 # A view gets the rows of each table in this many portions, each of which spans the whole table.
 PORTIONS = 4
+# The portion of a row. A hash is unrelated to the keys of other tables. TPC-H's 25 nations come first, because few queries find rows without them.
+PORTION = f"IF(rowid < 25, 0, HASH(rowid) % {PORTIONS})"
 
 
 class QuerySuite(NamedTuple):
@@ -166,10 +168,9 @@ def _judge_views(name: str, folder: pathlib.Path) -> None:
     views = {f"Q{number}": query for number, query in streams.queries.items()}
     streams.duckdb.execute("CREATE SCHEMA arrived; SET search_path = 'arrived,main'")
     for portion in range(PORTIONS):
-        # Unlike the number of a row, its hash is unrelated to the keys of other tables.
-        streams.produce(f"HASH(rowid) % {PORTIONS} = {portion}")
+        streams.produce(f"{PORTION} = {portion}")
         for table in streams.tables:
-            streams.duckdb.execute(f"CREATE OR REPLACE TABLE arrived.{table} AS FROM memory.main.{table} WHERE HASH(rowid) % {PORTIONS} <= {portion}")
+            streams.duckdb.execute(f"CREATE OR REPLACE TABLE arrived.{table} AS FROM memory.main.{table} WHERE {PORTION} <= {portion}")
         if portion == 0:
             for view, query in views.items():
                 site.sql(f"CREATE MATERIALIZED VIEW {view} AS {query}")
