@@ -38,6 +38,25 @@ struct Bindings<'a> {
     rules: EvaluationRules<'a>,
 }
 
+/// Returns whether a row meets all conditions. One that is false outweighs one that fails, so their order does not matter, and
+/// a plan may apply any of them early.
+pub(crate) fn meets(tests: &[Expression], row: &[Value], rules: EvaluationRules<'_>) -> Computed<bool> {
+    let mut outcome = Ok(true);
+    for test in tests {
+        match test.holds(row, rules) {
+            Ok(false) => return Ok(false),
+            Ok(true) => {}
+            Err(why) => outcome = outcome.and(Err(why)),
+        }
+    }
+    outcome
+}
+
+/// Returns false only if a condition is false or null. No part of it counts as null for its error.
+pub(crate) fn may_meet(tests: &[Expression], row: &[Value], rules: EvaluationRules<'_>) -> bool {
+    meets(tests, row, EvaluationRules { is_lenient: false, ..rules }).unwrap_or(true)
+}
+
 impl Expression {
     #[inline]
     pub(crate) fn evaluate(&self, row: &[Value], rules: EvaluationRules<'_>) -> Computed<Value> {

@@ -16,7 +16,7 @@ mod uses;
 
 pub(crate) use binder::{Binder, BindingRules};
 pub(crate) use correlated::OUTER_COLUMNS;
-pub(crate) use evaluate::EvaluationRules;
+pub(crate) use evaluate::{EvaluationRules, may_meet, meets};
 pub(crate) use scope::{ColumnScope, ScopeColumn};
 pub(crate) use subqueries::{SubqueryPlanner, SubqueryResult, SubqueryRows, SubqueryUse};
 pub(crate) use tree::{Expression, Operator};

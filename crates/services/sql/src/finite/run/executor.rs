@@ -4,7 +4,7 @@ use crate::bare::{ColumnTimes, FetchedRecord, RecordDoubts, ResultSink};
 use crate::budget::QueryBudget;
 use crate::catalog::Relation;
 use crate::error::{Span, SqlError};
-use crate::expression::{EvaluationRules, Expression};
+use crate::expression::{EvaluationRules, Expression, may_meet, meets};
 use crate::finite::operators::{RecordBounds, RowOperator, RowStep};
 use crate::plan::OutputColumn;
 use crate::settings::TOLERANCE;
@@ -177,10 +177,10 @@ impl RowExecutor<'_> {
     fn step(&self, input: &RowOperator, step: &RowStep, take: RowTaker<'_>) -> Flow {
         match step {
             RowStep::Filter(tests) => {
-                self.run(input, &mut |row| if self.meets(tests, &row)? { take(row) } else { Ok(()) })
+                self.run(input, &mut |row| if meets(tests, &row, self.rules())? { take(row) } else { Ok(()) })
             }
             RowStep::Prefilter(tests) => {
-                self.run(input, &mut |row| if self.may_meet(tests, &row) { take(row) } else { Ok(()) })
+                self.run(input, &mut |row| if may_meet(tests, &row, self.rules()) { take(row) } else { Ok(()) })
             }
             RowStep::Project(outputs) => self.project(input, outputs, take),
             RowStep::Pick(positions) => {
@@ -260,7 +260,7 @@ impl RowExecutor<'_> {
         expression.evaluate(row, self.rules())
     }
 
-    fn rules(&self) -> EvaluationRules<'_> {
+    pub(super) fn rules(&self) -> EvaluationRules<'_> {
         EvaluationRules { is_lenient: self.surroundings.is_lenient, budget: Some(self.budget) }
     }
 
@@ -270,16 +270,6 @@ impl RowExecutor<'_> {
             values.push(self.value(expression, row)?);
         }
         Ok(values)
-    }
-
-    pub(super) fn meets(&self, tests: &[Expression], row: &[Value]) -> Computed<bool> {
-        tests.iter().try_fold(true, |all, test| Ok(all && test.holds(row, self.rules())?))
-    }
-
-    /// Returns false only if a test is false or null. No part of it counts as null for its error.
-    pub(super) fn may_meet(&self, tests: &[Expression], row: &[Value]) -> bool {
-        let rules = EvaluationRules { is_lenient: false, ..self.rules() };
-        tests.iter().all(|test| test.holds(row, rules).unwrap_or(true))
     }
 
     pub(super) fn row_rules(&self) -> RowRules<'_> {

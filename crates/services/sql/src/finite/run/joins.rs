@@ -1,6 +1,7 @@
 //! The operators with several inputs: joins, `UNION`, `INTERSECT` and `EXCEPT`.
 
 use super::executor::{Flow, HeldMemory, RowExecutor, RowTaker};
+use crate::expression::meets;
 use crate::finite::operators::{HashJoin, RowOperator};
 use crate::syntax::tree::SetOperator;
 use crate::types::{GroupKey, RowKey, SqlType, row_bytes};
@@ -44,7 +45,7 @@ impl RowExecutor<'_> {
             let joined = [&row[..], &index.rows[*at].0].concat();
             self.budget.produce(row_bytes(&joined))?;
             // A pair that is skipped for its error counts as a partner.
-            let is_met = self.meets(&join.conditions, &joined);
+            let is_met = meets(&join.conditions, &joined, self.rules());
             if !matches!(is_met, Ok(false)) {
                 has_partner = true;
                 index.rows[*at].1 = true;

@@ -3,6 +3,7 @@
 use super::executor::{EarlyEnd, Flow, ReadEvent, RowExecutor, RowTaker};
 use crate::bare::{BareQuery, CheckedSchemas, ColumnTimes, FetchedRecord, ResultColumn, ResultSink};
 use crate::error::SqlError;
+use crate::expression::may_meet;
 use crate::finite::operators::{RecordBounds, TopicScan};
 use crate::formats::CodecError;
 use crate::plan::{PlannedSource, QueryPlan};
@@ -46,7 +47,7 @@ impl RowExecutor<'_> {
             };
             let key_bytes = row_bytes(&key);
             let old = match row {
-                SqlRow::Values(row) if self.may_meet(&scan.prefilter, &row) => {
+                SqlRow::Values(row) if may_meet(&scan.prefilter, &row, self.rules()) => {
                     held.add(key_bytes + row_bytes(&row)).map(|()| table.insert(RowKey(key), row))?
                 }
                 SqlRow::Values(_) | SqlRow::Null | SqlRow::Failed(_) => table.remove(&RowKey(key)),

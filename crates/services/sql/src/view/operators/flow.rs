@@ -187,10 +187,6 @@ impl Downstream<'_> {
         Ok(values)
     }
 
-    pub(super) fn meets(&self, tests: &[Expression], row: &[Value]) -> Computed<bool> {
-        tests.iter().try_fold(true, |all, test| Ok(all && test.holds(row, self.evaluation())?))
-    }
-
     /// Fails if the rows that have to be in memory together take too many bytes.
     pub(super) fn admit(&self, bytes: usize) -> Done {
         if bytes <= self.rules.partition_bytes_max {
@@ -201,9 +197,4 @@ impl Downstream<'_> {
             self.rules.partition_bytes_max, MEMORY.name
         )))
     }
-}
-
-/// Returns false only if a test is false or null. A row passes a test that fails.
-pub(super) fn may_meet(tests: &[Expression], row: &[Value]) -> bool {
-    tests.iter().all(|test| test.holds(row, EvaluationRules::default()).unwrap_or(true))
 }

@@ -1,6 +1,7 @@
 //! Joins, with the rows of both sides in the state by their keys. Each change meets the present rows of the other side.
 
 use super::flow::{Downstream, ViewOperator};
+use crate::expression::meets;
 use crate::finite::HashJoin;
 use crate::view::planted::ViewBug;
 use crate::view::state::{BagEntry, RowBag, StateMap, WeightedRow, grouped};
@@ -44,7 +45,7 @@ impl JoinOperator {
         rows.rotate_left(side);
         let pair = self.joined(rows, weight);
         // As in a `SELECT`, a pair that fails counts as a partner.
-        let is_met = out.meets(&self.join.conditions, &pair.values);
+        let is_met = meets(&self.join.conditions, &pair.values, out.evaluation());
         if matches!(is_met, Ok(false)) {
             return Ok(0);
         }

@@ -1,7 +1,7 @@
 //! The operators that handle each change by itself.
 
-use super::flow::{Downstream, ViewOperator, may_meet};
-use crate::expression::Expression;
+use super::flow::{Downstream, ViewOperator};
+use crate::expression::{Expression, may_meet, meets};
 use crate::finite::RowStep;
 use crate::plan::OutputColumn;
 use crate::types::{Computed, bad};
@@ -27,8 +27,8 @@ impl ViewOperator for StatelessStep {
     fn take(&mut self, _: usize, mut change: WeightedRow, out: &mut Downstream<'_>) -> Done {
         let row = &mut change.values;
         let passes = match &self.step {
-            RowStep::Filter(tests) => out.meets(tests, row),
-            RowStep::Prefilter(tests) => Ok(may_meet(tests, row)),
+            RowStep::Filter(tests) => meets(tests, row, out.evaluation()),
+            RowStep::Prefilter(tests) => Ok(may_meet(tests, row, out.evaluation())),
             RowStep::Project(outputs) => projected(outputs, row, out).map(|values| *row = values).map(|()| true),
             RowStep::Pick(positions) => {
                 *row = positions.iter().map(|at| std::mem::take(&mut row[*at])).collect();
