@@ -35,6 +35,9 @@ pub(crate) struct FlowProblems {
     /// What it has long been waiting for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) blocker: Option<String>,
+    /// Why its target lacks rows, although it keeps up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) omission: Option<String>,
 }
 
 /// The recent records of a task that skips many.

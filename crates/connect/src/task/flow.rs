@@ -26,6 +26,7 @@ const NOT_BEGUN: &str =
     "The task has not begun to read. Check that its topics and servers exist, and see the worker's log.";
 
 /// What a task has done since the sample before.
+#[derive(Default)]
 struct FlowSample {
     /// Since the start of the attempt.
     at_ms: i64,
@@ -34,6 +35,7 @@ struct FlowSample {
     dropped: u64,
     skip_reason: Option<String>,
     blocker: Option<String>,
+    omission: Option<String>,
 }
 
 #[derive(Default)]
@@ -81,13 +83,14 @@ pub(super) async fn follow<T>(attempt: &Attempt<'_>, work: &Work) -> T {
             dropped: counts.dropped.get() - std::mem::replace(&mut dropped_before, counts.dropped.get()),
             skip_reason: notes.last_reason.as_deref().map(hide),
             blocker: context.waits.blocker().as_deref().or(is_opening.then_some(NOT_BEGUN)).map(hide),
+            omission: context.waits.omission().as_deref().map(hide),
         });
         before = now;
     }
 }
 
 impl FlowMeter {
-    fn add(&mut self, FlowSample { at_ms, records, dropped, skip_reason, blocker }: FlowSample) {
+    fn add(&mut self, FlowSample { at_ms, records, dropped, skip_reason, blocker, omission }: FlowSample) {
         self.samples.push_front((at_ms - std::mem::replace(&mut self.sampled_ms, at_ms), records.read));
         self.samples.truncate(RATE_SAMPLES);
         let ms: i64 = self.samples.iter().map(|(ms, _)| ms).sum();
@@ -106,7 +109,8 @@ impl FlowMeter {
         let skips =
             self.skips.reported(at_ms).map(|SkipShare { read, skipped }| SkippedRecords { skipped, read, reason });
         let skips = skips.or_else(|| self.dropped_input(at_ms));
-        self.show(at_ms, FlowProblems { skips, blocker: blocker.filter(|_| at_ms - self.unblocked_ms >= BLOCKED_MS) });
+        let blocker = blocker.filter(|_| at_ms - self.unblocked_ms >= BLOCKED_MS);
+        self.show(at_ms, FlowProblems { skips, blocker, omission });
     }
 
     /// Some rows without a key are ordinary in a join or a grouping, so only the loss of most records is a problem.
@@ -117,7 +121,7 @@ impl FlowMeter {
     }
 
     fn show(&mut self, at_ms: i64, problems: FlowProblems) {
-        let kinds = |it: &FlowProblems| [it.skips.is_some(), it.blocker.is_some()];
+        let kinds = |it: &FlowProblems| [it.skips.is_some(), it.blocker.is_some(), it.omission.is_some()];
         if kinds(&problems) == kinds(&self.flow.problems) {
             if at_ms - self.refreshed_ms < REFRESH_MAX_MS.min(self.refreshed_ms - self.changed_ms) {
                 return;
@@ -144,9 +148,9 @@ mod tests {
             meter.add(FlowSample {
                 at_ms: second * 1000,
                 records: SkipShare { read: 10, skipped: skipped(*second) },
-                dropped: 0,
                 skip_reason: Some(format!("offset {second} is bad")),
                 blocker: is_blocked(*second).then(|| "a lock".to_owned()),
+                ..FlowSample::default()
             });
             assert_eq!(meter.flow.records_per_second, Some(5.0));
             meter.flow.problems != before
@@ -166,7 +170,7 @@ mod tests {
             let mut meter = FlowMeter::default();
             for minute in 1..=samples {
                 let records = SkipShare { read, skipped: 0 };
-                meter.add(FlowSample { at_ms: minute * 60_000, records, dropped, skip_reason: None, blocker: None });
+                meter.add(FlowSample { at_ms: minute * 60_000, records, dropped, ..FlowSample::default() });
             }
             meter.flow.problems.skips.is_some()
         };

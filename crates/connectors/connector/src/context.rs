@@ -71,6 +71,11 @@ pub fn begin_notice(text: &str) -> Wait {
     show(Impact::Informs, text)
 }
 
+/// Like [`begin_wait`], for a task that goes on while its target lacks rows. The health check reports it at once.
+pub fn begin_omission(text: &str) -> Wait {
+    show(Impact::Omits, text)
+}
+
 /// Counts a bad record that the connector leaves out by itself. The worker counts those of [`Batch::reject`](crate::Batch::reject).
 pub fn report_skipped(reason: &str) {
     // In an author's test, there is no worker that counts.

@@ -30,7 +30,7 @@ pub mod testing;
 pub mod waits;
 
 pub use author::{About, Done, Fault, KAFKA_VERSION, Properties};
-pub use context::{background, begin_notice, begin_wait, host, report_skipped, sleep};
+pub use context::{background, begin_notice, begin_omission, begin_wait, host, report_skipped, sleep};
 pub use data::{Data, Record, Schema, Value};
 pub use old_name::OldName;
 /// The Kafka client, for a connector that reads or writes other topics than its own.

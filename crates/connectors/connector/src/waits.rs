@@ -26,6 +26,8 @@ pub struct Waits {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Impact {
     Blocks,
+    /// They move, but the target lacks some of them.
+    Omits,
     Informs,
 }
 
@@ -64,7 +66,16 @@ impl Waits {
 
     /// Returns the oldest reason for which records do not move.
     pub fn blocker(&self) -> Option<Arc<str>> {
-        self.reasons.borrow().iter().find(|(impact, _)| *impact == Impact::Blocks).map(|(_, reason)| reason.clone())
+        self.oldest(Impact::Blocks)
+    }
+
+    /// Returns the oldest reason for which the target lacks rows.
+    pub fn omission(&self) -> Option<Arc<str>> {
+        self.oldest(Impact::Omits)
+    }
+
+    fn oldest(&self, wanted: Impact) -> Option<Arc<str>> {
+        self.reasons.borrow().iter().find(|(impact, _)| *impact == wanted).map(|(_, reason)| reason.clone())
     }
 
     /// Notes why a record was skipped that the worker counts itself.

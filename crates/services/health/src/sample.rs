@@ -256,6 +256,7 @@ fn connector(line: &Line<'_>) -> ConnectorFacts {
             skipped: line.number("skipped").unwrap_or(0),
             skip_reason: line.text("reason").map(|text| text.replace('_', " ")),
             blocker: line.text("blocker").map(|text| text.replace('_', " ")),
+            omission: line.text("omission").map(|text| text.replace('_', " ")),
         },
         worker_url: line.text("url").map(str::to_owned),
     }

@@ -56,6 +56,8 @@ pub struct FlowFacts {
     pub skip_reason: Option<String>,
     /// What it or a task has long been waiting for.
     pub blocker: Option<String>,
+    /// Why its target lacks rows, although it keeps up.
+    pub omission: Option<String>,
 }
 
 impl FlowFacts {
@@ -67,5 +69,6 @@ impl FlowFacts {
         self.skipped = self.skipped.saturating_add(skips["skipped"].as_i64().unwrap_or(0));
         self.skip_reason = self.skip_reason.take().or_else(|| text(&skips["reason"]));
         self.blocker = self.blocker.take().or_else(|| text(&status["blocker"]));
+        self.omission = self.omission.take().or_else(|| text(&status["omission"]));
     }
 }

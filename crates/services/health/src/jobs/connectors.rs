@@ -13,6 +13,7 @@ pub(super) fn jobs(facts: &Facts) -> impl Iterator<Item = Job> {
         let hindrance = || {
             without_worker(facts, connector)
                 .or_else(|| blocked(facts, connector))
+                .or_else(|| omitting(facts, connector))
                 .or_else(|| skipping(facts, connector))
         };
         let trouble = failure(facts, connector).or_else(|| hindrance().filter(|_| !is_paused));
@@ -72,6 +73,11 @@ fn without_worker(facts: &Facts, connector: &ConnectorFacts) -> Option<Trouble> 
 fn blocked(facts: &Facts, connector: &ConnectorFacts) -> Option<Trouble> {
     let reason = connector.flow.blocker.clone()?;
     Some(Trouble::new(JobState::Waiting, format!("{} is held up", subject(facts, &connector.name)), reason))
+}
+
+fn omitting(facts: &Facts, connector: &ConnectorFacts) -> Option<Trouble> {
+    let reason = connector.flow.omission.clone()?;
+    Some(Trouble::new(JobState::Differs, format!("{} leaves out rows", subject(facts, &connector.name)), reason))
 }
 
 fn skipping(facts: &Facts, connector: &ConnectorFacts) -> Option<Trouble> {

@@ -120,7 +120,8 @@ fn list(server: &RestServer<'_>) -> Result<(), Failure> {
         rows.push([connector, kind, state, tasks(status).len().to_string(), count("RUNNING"), count("FAILED")]);
         json::item(|| summary(name, status));
         let has = |problem: &str| tasks(status).iter().chain([&status["connector"]]).any(|it| !it[problem].is_null());
-        for (_, words) in [("skips", "skips records"), ("blocker", "is held up")].iter().filter(|(it, _)| has(it)) {
+        let problems = [("skips", "skips records"), ("blocker", "is held up"), ("omission", "leaves out rows")];
+        for (_, words) in problems.iter().filter(|(it, _)| has(it)) {
             output::note(format_args!("{} {words}; ottla connectors status shows why.", cell(&json!(name))));
         }
     }

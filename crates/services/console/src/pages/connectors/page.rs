@@ -47,6 +47,7 @@ pub(super) fn problems(connector: &Connector) -> Markup {
     html! {
         @if connector.flow.blocker.is_some() { span.warn { ", held up" } }
         @if connector.flow.skipped > 0 { span.warn { ", skips records" } }
+        @if connector.flow.omission.is_some() { span.warn { ", leaves out rows" } }
     }
 }
 

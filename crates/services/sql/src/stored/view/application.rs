@@ -12,7 +12,8 @@ use crate::stored::registry::task_schemas;
 use ottla_client::Renewing;
 use ottla_connector::context::Context;
 use ottla_connector::plugin::{Application, ApplicationTask, RecordCounts, TaskObserver};
-use ottla_connector::{Done, Fault, Wait, begin_notice, begin_wait, host};
+use ottla_connector::waits::PATIENCE;
+use ottla_connector::{Done, Fault, Wait, begin_notice, begin_omission, host};
 use ottla_host::{BoxFuture, Host};
 use ottla_streams::KeptRows;
 use std::path::Path;
@@ -101,6 +102,7 @@ impl ViewApplication {
     async fn report(&self, mut reports: watch::Receiver<ViewReport>, observer: &dyn TaskObserver) {
         let mut last = ViewReport::default();
         let mut notes: [Option<Wait>; 2] = [None, None];
+        let began = host().clock.monotonic();
         while reports.changed().await.is_ok() {
             let new = reports.borrow_and_update().clone();
             if !last.is_running {
@@ -115,13 +117,12 @@ impl ViewApplication {
                 dropped: 0,
             });
             let [catching_up, failing] = &mut notes;
-            // Most views have caught up before their second report.
-            let is_slow = new.is_catching_up && last.is_running;
+            let is_slow = new.is_catching_up && host().clock.monotonic().since(began) >= PATIENCE;
             *catching_up = is_slow.then(|| catching_up.take().unwrap_or_else(|| begin_notice(CATCHING_UP)));
             let reason = &new.status.failed.reason;
             if *reason != last.status.failed.reason {
                 *failing = (!reason.is_empty()).then(|| {
-                    begin_wait(&format!("It leaves out rows for which an expression fails, until they are corrected or deleted: {reason}."))
+                    begin_omission(&format!("An expression fails for some rows, which are left out until they are corrected or deleted: {reason}."))
                 });
             }
             last = new;
