@@ -81,6 +81,12 @@ impl ViewProgress {
         self.inputs.get_mut(&place.topic)?.partitions.get_mut(usize::try_from(place.partition).ok()?)
     }
 
+    /// Notes that a partition is read up to a position.
+    pub(super) fn note(&mut self, place: &TopicPartition, mut partition: PartitionProgress, position: Position) {
+        partition.move_to(position);
+        self.partition(place).into_iter().for_each(|known| *known = partition);
+    }
+
     /// Returns the offsets for the group. The first one has the status.
     pub(super) fn group_offsets(&self) -> BTreeMap<TopicPartition, Committed> {
         let mut status = serde_json::to_string(&self.status).unwrap_or_default();

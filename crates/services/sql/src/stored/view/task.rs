@@ -27,6 +27,8 @@ const DISCOVERY_INTERVAL: Duration = Duration::from_secs(5);
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(3600);
 const IDLE_FETCH_WAIT: Duration = Duration::from_secs(10);
 const BATCH_RECORDS_MAX: usize = 2000;
+/// The records of a batch between two looks at the clock.
+const TIMED_RECORDS: usize = 8;
 
 /// What the task has committed since its start.
 #[derive(Clone, PartialEq, Default)]
@@ -113,7 +115,7 @@ impl<'a> ViewTask<'a> {
             self.advance()?;
             let is_drained = event.is_none();
             if let Some(Event::Records(held)) = event {
-                self.take(&held)?;
+                self.take(&held, reports)?;
                 held.done();
             }
             if self.now() >= self.discovered_at + DISCOVERY_INTERVAL {
@@ -160,18 +162,26 @@ impl<'a> ViewTask<'a> {
         self.engine.advance(now_ms)
     }
 
-    fn take(&mut self, batch: &Batch) -> Done {
+    /// A join can make each record slow. Such a batch takes several commits, so that no transaction times out, and the task can stop.
+    fn take(&mut self, batch: &Batch, reports: &watch::Sender<ViewReport>) -> Done {
         let Some(mut partition) = self.progress.partition(batch.place()).copied() else { return Ok(()) };
-        self.has_changes = true;
         self.report.read += batch.len() as u64;
-        for record in batch.records() {
+        let step_max = self.intervals[1].max(BACKLOG_INTERVAL);
+        let mut step_end = self.now() + step_max;
+        for (count, record) in (1..).zip(batch.records()) {
             let stamp = partition.stamp(record.timestamp);
             if let Err(why) = as_fetched(&record, |record| self.engine.read(&InputRecord { record, stamp }))? {
                 self.skip(&record, &why)?;
             }
+            if count % TIMED_RECORDS == 0 && count < batch.len() && self.now() >= step_end {
+                let leader_epoch = (record.leader_epoch >= 0).then_some(record.leader_epoch);
+                self.progress.note(batch.place(), partition, Position { offset: record.offset + 1, leader_epoch });
+                self.commit_progress(false, reports)?;
+                step_end = self.now() + step_max;
+            }
         }
-        partition.move_to(batch.end());
-        self.progress.partition(batch.place()).into_iter().for_each(|known| *known = partition);
+        self.progress.note(batch.place(), partition, batch.end());
+        self.has_changes = true;
         Ok(())
     }
 
@@ -222,19 +232,23 @@ impl<'a> ViewTask<'a> {
         let mut has_moved = false;
         for (place, known) in Vec::from_iter(self.progress.partitions()) {
             let position = self.consumer.position(&place).filter(|position| position.offset > known.position().offset);
-            if let Some((position, partition)) = position.zip(self.progress.partition(&place)) {
-                partition.move_to(position);
+            if let Some(position) = position {
+                self.progress.note(&place, known, position);
                 has_moved = true;
             }
         }
         has_moved
     }
 
+    /// The view must have taken all records that the consumer has handed out.
     fn commit(&mut self, reports: &watch::Sender<ViewReport>) -> Done {
-        self.committed_at = self.now();
         self.note_positions();
+        self.commit_progress(self.is_caught_up(), reports)
+    }
+
+    fn commit_progress(&mut self, is_caught_up: bool, reports: &watch::Sender<ViewReport>) -> Done {
+        self.committed_at = self.now();
         self.advance()?;
-        let is_caught_up = self.is_caught_up();
         if self
             .progress
             .partitions()
