@@ -26,7 +26,7 @@ WRONG = {
     "CREATE STREAM large AS SELECT id, amuont FROM orders": ("amuont", "^", "AMOUNT?"),
     "CREATE STREAM large AS SELECT id, amount FROM orders WHERE customer > 1": ("STRING", "INTEGER", "^"),
     "CREATE STREAM large AS SELECT id, amount FROM (SELECT * FROM orders)": ("subquer", "^"),
-    "CREATE STREAM large AS SELECT * FROM nowhere": ("no stream or table nowhere",),
+    "CREATE STREAM large AS SELECT * FROM nowhere": ("no stream, table or view nowhere",),
     "CREATE STREAM large (n INT) WITH (KAFKA_TOPIC='nowhere', VALUE_FORMAT='AVRO')": ("nowhere does not exist", "PARTITIONS"),
     "CREATE STREAM large WITH (VALUE_FORMAT='AVRO', REPLICAS=3) AS SELECT * FROM orders": ("the topic LARGE cannot be created",),
 }
@@ -83,6 +83,9 @@ class ErrorStory:
         contains(alice.refused(*login, "SELECT * FROM salaries"), "salaries")
         contains(alice.refused(*login, "CREATE STREAM leak WITH (VALUE_FORMAT='AVRO') AS SELECT * FROM salaries"), "Read on the topic salaries")
         contains(alice.refused(*login, "CREATE STREAM sealed WITH (VALUE_FORMAT='AVRO') AS SELECT * FROM orders"), "Write on the topic SEALED")
+        contains(alice.refused(*login, "CREATE MATERIALIZED VIEW leak AS SELECT * FROM orders WHERE amount IN (SELECT amount FROM salaries)"),
+                 "Read on the topic salaries")
+        contains(alice.refused(*login, "CREATE MATERIALIZED VIEW sealed AS SELECT * FROM orders"), "Write on the topic SEALED")
         self._until_left(before)
         alice.sql(*login, "CREATE STREAM allowed WITH (VALUE_FORMAT='AVRO') AS SELECT * FROM orders")
         site.until_rows("SELECT id FROM allowed", [("1",), ("2",)])
@@ -98,6 +101,12 @@ class ErrorStory:
         login = ("--command-config", str(self.login))
         equal(alice.sql(*login, "SELECT SUM(total) AS total FROM SALES"), [{"total": 15}])
         contains(alice.refused(*login, "SELECT SUM(total) FROM SALES EMIT CHANGES LIMIT 1"), "the changes of a stored table")
+        site.sql("CREATE MATERIALIZED VIEW paid AS SELECT name, SUM(amount) AS total FROM salaries GROUP BY name")
+        site.sql("INSERT INTO salaries VALUES ('Ada', 1)")
+        site.until_rows("SELECT total FROM paid", [(1001,)])
+        contains(alice.try_sql(*login, "SELECT total FROM PAID").stderr, "The topic of a view or a declared table also has its replaced rows")
+        equal(alice.sql(*login, "SELECT total FROM PAID AS OF NOW"), [{"total": 1001}])
+        site.sql("DROP VIEW paid DELETE TOPIC")
 
     def bad_record(self) -> None:
         site = self.site

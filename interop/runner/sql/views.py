@@ -1,20 +1,31 @@
 """A materialized view on a worker equals its `SELECT` after each event, or stops and names the remedy."""
 import json
 import pathlib
+import re
+import urllib.request
 from collections.abc import Callable
 
 from ..expect import contains, equal
-from ..waiting import until
+from ..servers import free_ports
+from ..waiting import PATIENCE_S, until
 from .site import single_node, start_services
 
 TOTALS = "SELECT shop, SUM(cents) AS cents FROM sales GROUP BY shop"
+
+
+def fetch(request: urllib.request.Request | str) -> str:
+    with urllib.request.urlopen(request, timeout=PATIENCE_S) as response:
+        return str(response.read().decode())
 
 
 class ViewStory:
     """One node and one worker. The topic `sales` has no declaration."""
 
     def __init__(self, folder: pathlib.Path) -> None:
-        self.node, self.site = single_node(folder)
+        self.console, self.proxy = (f"http://127.0.0.1:{port}" for port in free_ports(2))
+        self.node, self.site = single_node(folder, {"ottla.console.listeners": self.console, "ottla.rest.listeners": self.proxy,
+                                                    "ottla.console.mask": "BEST:value.shop,BEST:key", "log.cleaner.backoff.ms": "100"})
+        self.node.add_settings({"ottla.console.connect.url": f"http://{self.site.workers[0].id}"})
 
     def _sell(self, shop: str, cents: object, partition: int = 0) -> None:
         self.site.produce("sales", [{"value": json.dumps({"shop": shop, "cents": cents}), "partition": partition}])
@@ -40,6 +51,15 @@ class ViewStory:
         contains(site.refused("CREATE MATERIALIZED VIEW Sales AS SELECT * FROM totals"), "would hide the topic sales")
         contains(site.refused(f"CREATE MATERIALIZED VIEW following AS {TOTALS} EMIT CHANGES"), "leave out EMIT")
 
+    def over_http(self) -> None:
+        body = json.dumps({"query": "SELECT cents FROM totals WHERE shop = $1", "parameters": ["a"]}).encode()
+        lines = map(json.loads, fetch(urllib.request.Request(f"{self.proxy}/sql", body, {"Content-Type": "application/json"})).splitlines())
+        equal([line["row"] for line in lines if "row" in line], [{"cents": 10}])
+        queries = self.site.queries()
+        shown, masked = (re.findall(r"<td[^>]*>(.*?)</td>", fetch(f"{self.console}/~sql/queries/{queries[view]['QUERY']}")) for view in ("TOTALS", "BEST"))
+        equal(sorted(shown), ["10", "7", "a", "b"])
+        assert len(masked) == 2 and "10" in masked and "a" not in masked, masked
+
     def kill(self) -> None:
         self.site.workers[0].kill()
         self._sell("b", 1)
@@ -57,11 +77,43 @@ class ViewStory:
         site = self.site
         site.sql("CREATE MATERIALIZED VIEW shares AS SELECT shop, 30 / (cents - 3) AS share FROM totals")
         contains(site.try_sql("SELECT * FROM shares").stderr, "leaves out rows")
+        until("health reports the row", lambda: "The query SHARES leaves out rows" in site.attempt("health").stdout)
         self._sell("c", 1)
         site.until_rows("SELECT * FROM shares", [("a", 4), ("b", 6), ("c", 30)])
         equal(site.try_sql("SELECT * FROM shares").stderr, "")
         site.sql("DROP VIEW shares DELETE TOPIC")
         equal([topic for topic in site.topics() if "shares" in topic.lower()], [])
+
+    def long_pause(self) -> None:
+        """The pause outlasts the tombstone of a table, and the offsets of the view's group."""
+        site = self.site
+        site.create_topic("stock", 1, "cleanup.policy=compact", "delete.retention.ms=0", "segment.ms=1", "min.cleanable.dirty.ratio=0")
+        site.produce("stock", [{"key": item, "value": json.dumps({"pieces": pieces})} for item, pieces in (("nut", 1), ("bolt", 20))])
+        site.sql("CREATE MATERIALIZED VIEW pieces AS SELECT SUM(pieces) AS pieces FROM stock AS OF NOW; PAUSE pieces")
+        site.until_state("PAUSED", "PIECES")
+        site.tool("consumer-groups", "--delete", "--group", f"connect-{site.queries()['PIECES']['QUERY']}")
+        site.produce("stock", [{"key": "nut", "value": None}])
+
+        def is_forgotten() -> bool:
+            site.produce("stock", [{"key": "screw", "value": json.dumps({"pieces": 300})}])
+            return "nut" not in site.tool("consume", "stock")
+
+        until("compaction removes the tombstone", is_forgotten)
+        equal(site.rows("SELECT * FROM pieces"), [(21,)])
+        site.sql("RESUME pieces")
+        site.until_rows("SELECT * FROM pieces", [(320,)])
+
+    def slow_batch(self) -> None:
+        """Each record meets hundreds of rows, so one batch takes several commits. The kill comes after the first of them."""
+        site = self.site
+        site.create_topic("numbers")
+        site.produce("numbers", [{"value": json.dumps({"n": 0})}])
+        site.sql("CREATE MATERIALIZED VIEW pairs AS SELECT COUNT(*) AS pairs FROM numbers a JOIN numbers b ON a.n < b.n")
+        site.produce("numbers", [{"value": json.dumps({"n": n})} for n in range(1, 600)], {"linger.ms": 1000})
+        until("the first commit", lambda: site.rows("SELECT * FROM pairs") != [(0,)])
+        site.workers[0].kill()
+        start_services(site)
+        site.until_rows("SELECT * FROM pairs", [(600 * 599 // 2,)])
 
     def refresh(self) -> None:
         self.site.sql("CREATE STREAM sales (shop STRING) WITH (KAFKA_TOPIC='other', VALUE_FORMAT='JSON', PARTITIONS=1)")
@@ -118,9 +170,12 @@ class ViewStory:
 def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
     story = ViewStory(folder)
     return {"a view over a view has its rows when CREATE returns, and follows": story.create,
+            "POST /sql reads a view by its key, and the console shows its rows with their masks": story.over_http,
             "a view goes on after a kill of its worker and its node": story.kill,
             "a view reads an added partition": story.added_partition,
             "a row whose expression fails is reported until it is corrected": story.failed_row,
+            "a view finds a deletion that compaction has removed during its pause": story.long_pause,
+            "a view goes on exactly from the middle of a slow batch": story.slow_batch,
             "REFRESH writes no unchanged row, and OR REPLACE writes the differences": story.refresh,
             "a view mends a result that somebody has changed": story.changed_result,
             "a view without its changelog is computed again": story.lost_state,

@@ -141,6 +141,6 @@ impl SqlCatalog {
 
     pub(crate) fn unknown(&self, name: &Identifier) -> SqlError {
         let hint = suggestion(&name.typed, self.relations().map(|relation| relation.name.as_str()));
-        name.span.error(format!("there is no stream or table {name}{hint}"))
+        name.span.error(format!("there is no stream, table or view {name}{hint}"))
     }
 }

@@ -139,7 +139,7 @@ impl SqlSession {
             Err(_) if !statement.changes_cluster() && self.is_catalog_denied() => {
                 self.topics.is_catalog_hidden.set(true);
                 out.warn(&format!(
-                    "This login may not read {CATALOG_TOPIC}, so it sees only topics, and no streams or tables. Unless a stored query has marked it as a table, a topic also has its replaced rows. AS OF NOW behind its name leaves those out."
+                    "This login may not read {CATALOG_TOPIC}, so each name means a topic. The topic of a view or a declared table also has its replaced rows; AS OF NOW behind its name leaves those out."
                 ));
                 Ok(CatalogSnapshot::default())
             }

@@ -61,11 +61,9 @@ async fn masks_hold_in_every_expression_and_under_every_declaration() {
         SELECT * FROM narrow; SELECT * FROM split; SELECT who FROM cut WHERE WINDOWSTART IS NOT NULL";
     shows(&site.post("/~sql/change", &[("text", narrow)]).await, 200, "2 rows WHO 0 rows");
     shows(&read(&site, "SELECT who FROM pay WHERE card->number LIKE '4%'").await, 200, "0 rows");
-    shows(
-        &site.post("/~sql/change", &[("text", "CREATE STREAM copy AS SELECT * FROM pay")]).await,
-        400,
-        "has masked fields",
-    );
+    for copy in ["CREATE STREAM copy AS SELECT * FROM pay", "CREATE MATERIALIZED VIEW copy AS SELECT * FROM payments"] {
+        shows(&site.post("/~sql/change", &[("text", copy)]).await, 400, "has masked fields");
+    }
 }
 
 #[tokio::test]
@@ -122,7 +120,11 @@ async fn topic_links_to_a_query_beside_the_topics_of_users_and_their_columns() {
     shows(&page, 200, "Topics payments Insert its name");
     assert!(!page.text.contains("_schemas"));
     shows(&site.get("/~sql/columns?topic=payments").await, 200, "who STRING card STRUCT");
-    shows(&site.get("/~sql/columns?topic=%60%3BSHOW%20TOPICS").await, 200, "there is no stream or table `;SHOW TOPICS");
+    shows(
+        &site.get("/~sql/columns?topic=%60%3BSHOW%20TOPICS").await,
+        200,
+        "there is no stream, table or view `;SHOW TOPICS",
+    );
 }
 
 #[tokio::test]
