@@ -124,6 +124,14 @@ async fn part_of_a_large_topic_is_divided_or_printed_only_with_a_warning() {
 }
 
 #[tokio::test]
+async fn empty_topic_is_named_as_the_reason_for_needing_a_registry() {
+    let (_broker, client) = with_records(0, "").await;
+
+    let error = rows(&client, "SELECT * FROM t").await.unwrap_err();
+    assert!(error.starts_with("the topic t has no value to show its columns, and no schema registry"), "{error}");
+}
+
+#[tokio::test]
 async fn following_query_goes_on_behind_a_fraction() {
     let (_broker, client) = with_unusual(r#""price":10.5"#).await;
 

@@ -243,7 +243,11 @@ impl TopicCatalog for ClusterTopics {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => new.insert(self.sample(&topic)?),
         };
-        let value = match survey.described_values(&topic.name, &*self.schemas)? {
+        let of_empty = |error| match survey.has_values() {
+            true => error,
+            false => SqlError::new(format!("the topic {} has no value to show its columns, and {error}", topic.name)),
+        };
+        let value = match survey.described_values(&topic.name, &*self.schemas).map_err(of_empty)? {
             Some(layout) => layout,
             None if purpose == Purpose::Bare => {
                 empty.extend((!survey.has_values()).then(|| topic.name.clone()));
