@@ -48,7 +48,8 @@ class ViewStory:
         self._sell("a", 5)
         site.until_rows("SELECT * FROM best", [("a", 10)])
         equal(site.rows("SELECT cents FROM totals WHERE shop = 'b'"), [(7,)])
-        contains(site.refused("CREATE MATERIALIZED VIEW Sales AS SELECT * FROM totals"), "would hide the topic sales")
+        for name in ("Sales", "`SALES`"):
+            contains(site.refused(f"CREATE MATERIALIZED VIEW {name} AS SELECT * FROM totals"), "would hide the topic sales")
         contains(site.refused(f"CREATE MATERIALIZED VIEW following AS {TOTALS} EMIT CHANGES"), "leave out EMIT")
 
     def over_http(self) -> None:
@@ -118,7 +119,9 @@ class ViewStory:
     def refresh(self) -> None:
         self.site.sql("CREATE STREAM sales (shop STRING) WITH (KAFKA_TOPIC='other', VALUE_FORMAT='JSON', PARTITIONS=1)")
         contains(self.site.refused("REFRESH MATERIALIZED VIEW totals"), "now means the topic other")
-        self.site.sql("DROP STREAM sales")
+        self.site.sql("DROP STREAM sales; CREATE MATERIALIZED VIEW counted AS SELECT COUNT(*) AS n FROM Numbers")
+        self.site.create_topic("Numbers")
+        contains(self.site.refused("REFRESH MATERIALIZED VIEW counted"), "now means the topic Numbers")
         before = self._records("TOTALS")
         self.site.sql("REFRESH MATERIALIZED VIEW totals")
         equal(self._records("TOTALS"), before)

@@ -51,14 +51,11 @@ impl Definer<'_> {
         let view = old.query.as_ref().and_then(|query| query.view.as_ref()).ok_or_else(no_view)?;
         for (typed, is_quoted, Relation { topic, .. }) in &view.sources {
             let source = Identifier { typed: typed.clone(), is_quoted: *is_quoted, span: name.span };
-            if let Some(now) = self.catalog.find(&source)?.and_then(|entry| entry.relation.as_ref())
-                && now.topic != *topic
-            {
+            let declared = self.catalog.find(&source)?.and_then(|entry| entry.relation.as_ref());
+            let now = declared.map_or_else(|| self.topics.topic_named(&source), |it| Ok(Some(it.topic.clone())))?;
+            if let Some(now) = now.filter(|now| now != topic) {
                 return Err(name.span.error(format!(
-                    "{name} reads the topic {topic}, but {source} now means the topic {}; DROP the {} {}, or give the view another query with OR REPLACE",
-                    now.topic,
-                    now.noun(),
-                    now.name
+                    "{name} reads the topic {topic}, but {source} now means the topic {now}; repeat its statement with OR REPLACE, and with the source that you mean in backquotes"
                 )));
             }
         }
@@ -94,8 +91,9 @@ impl Definer<'_> {
         let sources = planner.sources();
         let before = before.map(|(_, view)| view);
         let mut target = definer.view_relation(create, &plan, &sources, before.map(|view| &view.target))?;
+        // A name without quotes finds a view in any case of its letters.
         if before.is_none()
-            && let Some(topic) = self.topics.topic_named(&create.name)?
+            && let Some(topic) = self.topics.topic_named(&Identifier { is_quoted: false, ..create.name.clone() })?
             && topic != target.topic
         {
             return Err(span.error(format!("the view would hide the topic {topic} from queries; give it another name")));
