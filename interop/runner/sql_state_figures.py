@@ -26,6 +26,8 @@ ROW_BYTES = 1000
 SHAPES = ((1, 4), (1, 200), (20, 10))
 # Longer than committed rows stay in memory.
 REST_S = 7
+# A worker at rest uses less than this part of a core.
+REST_LOAD_MAX = 0.01
 CATCH_UP_S = 900
 
 
@@ -61,7 +63,7 @@ class StateBench:
     def _costs(self, rows: int) -> dict[str, float]:
         topic = f"CLICKS_{rows}"
         with self._tables(topic, 1, (f"https://example.com/shop/{number}" for number in range(rows)), 1):
-            time.sleep(REST_S)
+            self._rest()
             costs = {"a read by key": statistics.mean(self._read(topic, 1) for _ in range(READS)),
                      "a change": self._change(topic, rows),
                      "a clean restart": self._restart(topic, self.worker.stop),
@@ -69,6 +71,16 @@ class StateBench:
             self._read(topic, 3)
             self._check_totals(topic, rows, rows + CHANGES + 2)
             return costs
+
+    def _rest(self) -> None:
+        """Waits until the worker has indexed the keys of the result, and has written and merged its files."""
+        def is_at_rest() -> bool:
+            before_s = cpu_s(worker.pid)
+            time.sleep(REST_S)
+            return cpu_s(worker.pid) - before_s < REST_LOAD_MAX * REST_S
+
+        worker = self.worker.running()
+        worker.until("the worker is at rest", is_at_rest, within_s=CATCH_UP_S)
 
     def _check_totals(self, topic: str, users: int, clicks: int) -> None:
         row = json.loads(self._sql(f"SELECT COUNT(*) AS users, SUM(n) AS clicks FROM {topic}_0"))
