@@ -1,10 +1,11 @@
 //! The tree of operators of a `SELECT` that ends.
 
 use crate::bare::ResultColumn;
-use crate::expression::{Expression, SubqueryResult};
+use crate::expression::{EvaluationRules, Expression, SubqueryResult, may_meet};
 use crate::plan::{Grouping, OutputColumn, PlannedSource, QueryPlan};
 use crate::syntax::tree::{JoinKind, RelationKind, Select, SetOperator, SortOrder};
 use crate::types::SqlType;
+use ottla_connector::Value;
 use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
@@ -63,7 +64,7 @@ pub(crate) struct RecordBounds {
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct SelectedKey {
     pub(crate) table: crate::catalog::Relation,
-    pub(crate) values: Vec<ottla_connector::Value>,
+    pub(crate) values: Vec<Value>,
 }
 
 #[derive(Clone)]
@@ -124,6 +125,14 @@ impl HashJoin {
     /// Returns whether the rows of the left (0) or the right (1) side stay without a partner.
     pub(crate) fn keeps(&self, side: usize) -> bool {
         self.kind == JoinKind::Outer || self.kind == [JoinKind::Left, JoinKind::Right][side]
+    }
+
+    /// Returns whether a condition on one side alone is false for a row of that side. It then has no partner, so its key may fail.
+    pub(crate) fn excludes(&self, side: usize, row: &[Value], rules: EvaluationRules<'_>) -> bool {
+        let own = &self.sides()[side];
+        let joined = [&vec![Value::Null; own.start], row].concat();
+        let mut tests = self.conditions.iter().filter(|test| test.is_within(own));
+        tests.any(|test| !may_meet(std::slice::from_ref(test), &joined, rules))
     }
 
     pub(crate) fn add_keys(&mut self, pair: [Expression; 2]) {

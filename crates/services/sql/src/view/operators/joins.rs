@@ -19,6 +19,9 @@ impl ViewOperator for JoinOperator {
         let key = match out.values(&self.join.keys[side], &change.values) {
             Ok(key) if key.contains(&Value::Null) => return self.pad(side, &change, weight, out),
             Ok(key) => grouped(&key, &[]),
+            Err(_) if self.join.excludes(side, &change.values, out.evaluation()) => {
+                return self.pad(side, &change, weight, out);
+            }
             Err(why) => return out.fail(&why, weight),
         };
         let bag = |side: usize| RowBag(self.map.part(side as u8).key(&[&key]));

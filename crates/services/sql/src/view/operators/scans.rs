@@ -2,7 +2,7 @@
 
 use super::flow::{Downstream, InputRecord, KeyedScan, StepEnd, ViewOperator};
 use crate::bare::FetchedRecord;
-use crate::expression::{EvaluationRules, Expression, may_meet};
+use crate::expression::{Expression, may_meet};
 use crate::formats::CodecError;
 use crate::plan::PlannedSource;
 use crate::topology::{RecordReader, SourceRow, SqlRow, read_values, write_values};
@@ -152,7 +152,7 @@ impl ViewOperator for TableScan {
             other => return Ok(other.map(drop)),
         };
         let new = match row {
-            SqlRow::Values(row) => Some(row).filter(|row| may_meet(&self.prefilter, row, EvaluationRules::default())),
+            SqlRow::Values(row) => Some(row).filter(|row| may_meet(&self.prefilter, row, out.evaluation())),
             SqlRow::Null | SqlRow::Failed(_) => None,
         };
         self.replace(&key, new, &[Value::Int64(input.stamp), Value::Int32(input.record.partition)], out).map(Ok)
