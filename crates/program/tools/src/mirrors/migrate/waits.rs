@@ -176,7 +176,8 @@ impl Watched<'_> {
                 waiting.tell(job, &words::partition_troubles(&view));
             }
             job.pause(LOOK_AGAIN)?;
-            sampled = sampled.and(Some(self.observe(job, watch)?));
+            let now = self.observe(job, watch)?;
+            sampled = sampled.map(|_| now);
         }
     }
 }
