@@ -107,6 +107,7 @@ class ErrorStory:
         contains(alice.try_sql(*login, "SELECT total FROM PAID").stderr, "The topic of a view or a declared table also has its replaced rows")
         equal(alice.sql(*login, "SELECT total FROM PAID AS OF NOW"), [{"total": 1001}])
         site.sql("DROP VIEW paid DELETE TOPIC")
+        until("the status of the view is gone", lambda: "Nothing needs you" in site.attempt("health").stdout)
 
     def bad_record(self) -> None:
         site = self.site
