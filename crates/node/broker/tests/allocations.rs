@@ -25,6 +25,8 @@ use three_nodes::ThreeNodes;
 const PARTITIONS: i32 = 128;
 /// A ticket, a copy for each of three readers, and an append on each follower make six. The requests themselves take the rest.
 const PER_PARTITION_MAX: i32 = 9;
+/// Only a few rounds of a hundred have no fetch in the middle of their request.
+const ROUNDS_MAX: usize = 3000;
 
 static ALLOCATIONS: AtomicI32 = AtomicI32::new(0);
 
@@ -102,8 +104,14 @@ fn round_allocates_a_few_times_for_each_partition() {
     batch.append(&NewRecord { timestamp: -1, value: Some(b"value"), ..NewRecord::default() }).unwrap();
     let batch = batch.finish();
 
-    // Timers, and a fetch in the middle of a request, can only add to a round.
-    let least = std::iter::repeat_with(|| round(&mut client, &batch)).flatten().take(100).min().unwrap();
+    // Timers, and a fetch in the middle of a request, can only add to a round. So one round within the limit proves it.
+    let mut least = i32::MAX;
+    for count in std::iter::repeat_with(|| round(&mut client, &batch)).flatten().take(ROUNDS_MAX) {
+        least = least.min(count);
+        if least <= PER_PARTITION_MAX * PARTITIONS {
+            break;
+        }
+    }
 
     assert!(least <= PER_PARTITION_MAX * PARTITIONS, "{least} allocations for {PARTITIONS} partitions");
     nodes.stop();
