@@ -53,14 +53,17 @@ class TopicStory:
 
     def rare(self) -> None:
         site = self.site
-        site.create_topic("sales")
         unusual = {"n": 1600, "price": 10.5, "error": {"code": 7}}
-        site.produce("sales", [{"value": json.dumps(unusual if n == 1600 else {"n": n, "price": 11})} for n in range(3000)])
+        # Only the small topic is checked for fractions before the first row.
+        for topic, count in (("sales", 3000), ("large", 101_000)):
+            site.create_topic(topic)
+            site.produce(topic, [{"value": json.dumps(unusual if n == 1600 else {"n": n, "price": 11})} for n in range(count)])
         equal(site.rows("SELECT n FROM sales WHERE error->code = 7"), [(1600,)])
         equal(site.rows("SELECT SUM(price / 2) FROM sales WHERE ROWOFFSET < 10"), [(55,)])
         equal(sum(row["price"] for row in site.sql("SELECT n, price FROM sales")), 32999.5)
+        equal(site.rows("SELECT price::text FROM sales EMIT CHANGES LIMIT 1"), [("11.0",)])
         for text in ("price::text = '11'", "'p' || price = 'p11'", "ARRAY[price]::text = '[11]'"):
-            contains(site.refused(f"SELECT n FROM sales WHERE {text} EMIT CHANGES LIMIT 2000"), "changes the rows so far")
+            contains(site.refused(f"SELECT n FROM large WHERE {text} EMIT CHANGES LIMIT 2000"), "changes the rows so far")
         outer_name = "SELECT error FROM (SELECT 1 AS error) o WHERE error IN (SELECT error FROM sales)"
         # The name in the subquery means the rare field of its own source, not the column of the outer query.
         contains(site.refused(outer_name), "INTEGER cannot be compared with STRUCT")
