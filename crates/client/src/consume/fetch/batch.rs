@@ -55,8 +55,9 @@ impl<'a> Record<'a> {
         T::decode(&Place::value(self.topic), self.value)
     }
 
-    /// Position behind the record.
-    pub(in crate::consume) fn behind(&self) -> Position {
+    /// Returns the position behind the record, where a reader goes on after it.
+    #[must_use]
+    pub fn behind(&self) -> Position {
         Position { offset: self.offset + 1, leader_epoch: Some(self.leader_epoch).filter(|epoch| *epoch >= 0) }
     }
 }

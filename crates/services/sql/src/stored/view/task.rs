@@ -174,8 +174,7 @@ impl<'a> ViewTask<'a> {
                 self.skip(&record, &why)?;
             }
             if count % TIMED_RECORDS == 0 && count < batch.len() && self.now() >= step_end {
-                let leader_epoch = (record.leader_epoch >= 0).then_some(record.leader_epoch);
-                self.progress.note(batch.place(), partition, Position { offset: record.offset + 1, leader_epoch });
+                self.progress.note(batch.place(), partition, record.behind());
                 self.commit_progress(false, reports)?;
                 step_end = self.now() + step_max;
             }
