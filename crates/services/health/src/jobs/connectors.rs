@@ -10,14 +10,12 @@ const UNASSIGNED: &str = "UNASSIGNED";
 pub(super) fn jobs(facts: &Facts) -> impl Iterator<Item = Job> {
     let listed = facts.connect.connectors.iter().map(|connector| {
         let is_paused = ["PAUSED", "STOPPED"].contains(&connector.state.as_str());
-        let hindrance = || {
-            without_worker(facts, connector)
-                .or_else(|| blocked(facts, connector))
-                .or_else(|| omitting(facts, connector))
-                .or_else(|| skipping(facts, connector))
-        };
+        let hindrance = || without_worker(facts, connector).or_else(|| blocked(facts, connector));
         let trouble = failure(facts, connector).or_else(|| hindrance().filter(|_| !is_paused));
         let mut job = Job { is_paused, ..job(&connector.name, trouble) };
+        if job.troubles.is_empty() && !is_paused {
+            job.troubles.extend(omitting(facts, connector).into_iter().chain(skipping(facts, connector)));
+        }
         if let Some(url) = &connector.worker_url {
             job.command = format!("ottla connectors status {} --connect {}", quoted(&connector.name), quoted(url));
         }
