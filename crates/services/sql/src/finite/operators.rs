@@ -4,7 +4,7 @@ use crate::bare::ResultColumn;
 use crate::expression::{EvaluationRules, Expression, SubqueryResult, may_meet};
 use crate::plan::{Grouping, OutputColumn, PlannedSource, QueryPlan};
 use crate::syntax::tree::{JoinKind, RelationKind, Select, SetOperator, SortOrder};
-use crate::types::SqlType;
+use crate::types::{Computed, SqlType};
 use ottla_connector::Value;
 use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
@@ -127,8 +127,20 @@ impl HashJoin {
         self.kind == JoinKind::Outer || self.kind == [JoinKind::Left, JoinKind::Right][side]
     }
 
-    /// Returns whether a condition on one side alone is false for a row of that side. It then has no partner, so its key may fail.
-    pub(crate) fn excludes(&self, side: usize, row: &[Value], rules: EvaluationRules<'_>) -> bool {
+    /// Returns the key of a row of one side, or None if the row can have no partner. Only such a row's key may fail.
+    pub(crate) fn key(&self, side: usize, row: &[Value], rules: EvaluationRules<'_>) -> Computed<Option<Vec<Value>>> {
+        let mut key = Vec::with_capacity(self.keys[side].len());
+        for part in &self.keys[side] {
+            match part.evaluate(row, rules) {
+                Err(_) if self.excludes(side, row, rules) => return Ok(None),
+                value => key.push(value?),
+            }
+        }
+        Ok(Some(key).filter(|key| !key.contains(&Value::Null)))
+    }
+
+    /// Returns whether a condition on one side alone is false for a row of that side.
+    fn excludes(&self, side: usize, row: &[Value], rules: EvaluationRules<'_>) -> bool {
         let own = &self.sides()[side];
         let joined = [&vec![Value::Null; own.start], row].concat();
         let mut tests = self.conditions.iter().filter(|test| test.is_within(own));

@@ -4,7 +4,7 @@ use super::executor::{Flow, HeldMemory, RowExecutor, RowTaker};
 use crate::expression::meets;
 use crate::finite::operators::{HashJoin, RowOperator};
 use crate::syntax::tree::SetOperator;
-use crate::types::{Computed, GroupKey, RowKey, SqlType, row_bytes};
+use crate::types::{GroupKey, RowKey, SqlType, row_bytes};
 use ottla_connector::Value;
 use std::collections::HashMap;
 use std::iter::repeat_n;
@@ -24,9 +24,9 @@ impl RowExecutor<'_> {
         let mut held = self.memory();
         let mut index = JoinIndex::default();
         self.run(right, &mut |row| {
-            let key = self.join_key(join, 1, &row)?;
-            held.add_entry(row_bytes(&key) + row_bytes(&row), &index.by_key)?;
-            if !key.contains(&Value::Null) {
+            let key = join.key(1, &row, self.rules())?;
+            held.add_entry(key.as_deref().map_or(0, row_bytes) + row_bytes(&row), &index.by_key)?;
+            if let Some(key) = key {
                 index.by_key.entry(RowKey(key)).or_insert_with(|| Vec::with_capacity(1)).push(index.rows.len());
             }
             index.rows.push((row, false));
@@ -37,17 +37,10 @@ impl RowExecutor<'_> {
         alone.try_for_each(|(row, _)| self.settle(take(repeat_n(Value::Null, join.widths[0]).chain(row).collect())))
     }
 
-    fn join_key(&self, join: &HashJoin, side: usize, row: &[Value]) -> Computed<Vec<Value>> {
-        match self.values(&join.keys[side], row) {
-            Err(_) if join.excludes(side, row, self.rules()) => Ok(vec![Value::Null]),
-            key => key,
-        }
-    }
-
     fn look_up(&self, row: Vec<Value>, join: &HashJoin, index: &mut JoinIndex, take: RowTaker<'_>) -> Flow {
-        let key = RowKey(self.join_key(join, 0, &row)?);
+        let key = join.key(0, &row, self.rules())?;
         let mut has_partner = false;
-        for at in index.by_key.get(&key).into_iter().flatten() {
+        for at in key.and_then(|key| index.by_key.get(&RowKey(key))).into_iter().flatten() {
             self.next_row()?;
             let joined = [&row[..], &index.rows[*at].0].concat();
             self.budget.produce(row_bytes(&joined))?;

@@ -16,12 +16,9 @@ pub(in crate::view) struct JoinOperator {
 impl ViewOperator for JoinOperator {
     fn take(&mut self, side: usize, change: WeightedRow, out: &mut Downstream<'_>) -> Done {
         let weight = change.weight;
-        let key = match out.values(&self.join.keys[side], &change.values) {
-            Ok(key) if key.contains(&Value::Null) => return self.pad(side, &change, weight, out),
-            Ok(key) => grouped(&key, &[]),
-            Err(_) if self.join.excludes(side, &change.values, out.evaluation()) => {
-                return self.pad(side, &change, weight, out);
-            }
+        let key = match self.join.key(side, &change.values, out.evaluation()) {
+            Ok(Some(key)) => grouped(&key, &[]),
+            Ok(None) => return self.pad(side, &change, weight, out),
             Err(why) => return out.fail(&why, weight),
         };
         let bag = |side: usize| RowBag(self.map.part(side as u8).key(&[&key]));
