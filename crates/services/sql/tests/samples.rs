@@ -28,7 +28,7 @@ impl ConnectApi for NoWorkers {
 #[derive(Default)]
 struct ShownRows {
     columns: Vec<ResultColumn>,
-    /// Each row, and "a part" for the warning that unread records could change a type.
+    /// Each row, "a part" for the warning that unread records could change a type, and "rounded" for the one that a record has.
     rows: Vec<String>,
 }
 
@@ -54,6 +54,7 @@ impl ResultSink for ShownRows {
 
     fn warn(&mut self, sentence: &str) {
         self.rows.extend(sentence.starts_with("The query has read only a part").then(|| "a part".to_owned()));
+        self.rows.extend(sentence.contains("those below may be rounded").then(|| "rounded".to_owned()));
     }
 }
 
@@ -63,13 +64,27 @@ async fn with_unusual(members: &str) -> (Broker, Client) {
 }
 
 async fn with_records(count: usize, members: &str) -> (Broker, Client) {
+    let usual = r#""price":11,"note":null"#;
+    with_values(count, |id| format!(r#"{{"id":{id},{}}}"#, if id == MIDDLE { members } else { usual })).await
+}
+
+/// Returns a broker whose topic `t` has Connect's envelopes, in which the price is an integer except for one record.
+async fn with_envelopes(count: usize) -> (Broker, Client) {
+    with_values(count, |id| {
+        let (of, price) = if id == MIDDLE { ("double", "10.5") } else { ("int64", "11") };
+        let schema = format!(r#"{{"type":"struct","fields":[{{"field":"price","type":"{of}"}}]}}"#);
+        format!(r#"{{"schema":{schema},"payload":{{"price":{price}}}}}"#)
+    })
+    .await
+}
+
+async fn with_values(count: usize, value_of: impl Fn(usize) -> String) -> (Broker, Client) {
     let broker = Broker::start().await;
     let client = Client::connect(broker.address()).await.unwrap();
     client.admin().create(Topic::named("t")).await.unwrap();
     let producer = client.producer().start().await.unwrap();
     for id in 0..count {
-        let value = format!(r#"{{"id":{id},{}}}"#, if id == MIDDLE { members } else { r#""price":11,"note":null"# });
-        drop(producer.enqueue(NewRecord::to("t").value(&value)).await.unwrap());
+        drop(producer.enqueue(NewRecord::to("t").value(&value_of(id))).await.unwrap());
     }
     producer.flush().await.unwrap();
     (broker, client)
@@ -101,6 +116,7 @@ async fn statement_finds_the_fields_that_no_sample_shows() {
         ("SELECT TO_JSON_STRING(ARRAY[price]) FROM t LIMIT 1", "[11.0]"),
         ("SELECT ARRAY[price]::ARRAY<STRING> FROM t LIMIT 1", "[11.0]"),
         ("SELECT (price * 1.50)::text FROM t LIMIT 1", "16.5"),
+        ("SELECT price * 0.7 = 7.7 FROM t LIMIT 1", "false"),
         ("SELECT price, ROWOFFSET / 2 FROM t LIMIT 1", "11|0"),
         ("SELECT (SELECT COUNT(*) FROM t WHERE prize = 7) FROM (SELECT 7 AS prize)", "1"),
     ] {
@@ -109,7 +125,7 @@ async fn statement_finds_the_fields_that_no_sample_shows() {
 }
 
 #[tokio::test]
-async fn part_of_a_large_topic_is_divided_or_printed_only_with_a_warning() {
+async fn part_of_a_large_topic_depends_on_its_integers_only_with_a_warning() {
     let (_broker, client) = with_records(100_001, r#""price":10.5"#).await;
 
     for (select, expected) in [
@@ -117,9 +133,28 @@ async fn part_of_a_large_topic_is_divided_or_printed_only_with_a_warning() {
         ("SELECT price::text FROM t WHERE ROWOFFSET = 1", &["11", "a part"]),
         ("SELECT price / 2 FROM t EMIT CHANGES LIMIT 1", &["5", "a part"]),
         ("SELECT price::text FROM t WHERE id = 2000", &["11.0"]),
+        ("SELECT price * 0.7 = 7.7 FROM t LIMIT 1", &["true", "a part"]),
+        ("SELECT price / 3.0 * 3 = 11 FROM t LIMIT 1", &["false", "a part"]),
+        ("SELECT SUM(COALESCE(price, 0.1)) FROM t WHERE ROWOFFSET < 2", &["a part", "22.0"]),
+        ("SELECT price * 0.7 = 7.7 FROM t WHERE id = 2000", &["false"]),
+        (
+            "SELECT price * 0.7 = 7.7 FROM t WHERE id IN (1, 2000) EMIT CHANGES LIMIT 2",
+            &["true", "rounded", "false", "a part"],
+        ),
+        ("SELECT id FROM t WHERE price * 0.7 < 7.7 EMIT CHANGES LIMIT 1", &["0", "a part"]),
+        ("SELECT price::decimal(9, 2) * 0.07, price * 2, price > 0.5 FROM t LIMIT 1", &["0.7700|22|true"]),
         ("SELECT price::bigint::text, price::double / 2, LEFT('abc', price) FROM t LIMIT 1", &["11|5.5|abc"]),
     ] {
         assert_eq!(rows(&client, select).await.unwrap(), expected, "{select}");
+    }
+}
+
+#[tokio::test]
+async fn record_type_that_no_sample_has_widens_a_column_or_is_warned_of() {
+    for (count, expected) in [(RECORDS, &["5.5"][..]), (100_001, &["5", "a part"])] {
+        let (_broker, client) = with_envelopes(count).await;
+
+        assert_eq!(rows(&client, "SELECT price / 2 FROM t LIMIT 1").await.unwrap(), expected, "{count} records");
     }
 }
 

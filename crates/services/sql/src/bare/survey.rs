@@ -4,7 +4,7 @@ use crate::catalog::Relation;
 use crate::error::Checked;
 use crate::formats::{
     ANY_VALUE, CodecError, EnvelopeTypes, JsonShape, NameCase, PartEncoding, PartLayout, RecordFormat, RecordFrame,
-    SchemaHeaders, SchemaStore, Widening, text, with_fields_of,
+    RecordType, SchemaHeaders, SchemaStore, Widening, text, with_fields_of,
 };
 use crate::plan::Purpose;
 use crate::syntax::tree::RelationKind;
@@ -123,11 +123,18 @@ impl TopicSurvey {
         self.is_plain_json() && lacks(&self.shape.of, is_named)
     }
 
-    /// Returns whether a used column of plain JSON has integers, at any depth.
-    pub(crate) fn has_integers(&self, is_used: &dyn Fn(&str) -> bool) -> bool {
-        let SqlType::Struct(columns) = &self.shape.of else { return false };
-        self.is_plain_json()
-            && columns.iter().any(|(name, of)| is_used(name) && of.contains(|part| *part == SqlType::BigInt))
+    /// Returns whether the topic's own subject declares the types of its values, and the samples show no second record type.
+    pub(crate) fn is_typed_by_subject(
+        &self,
+        topic: &str,
+        encoding: &PartEncoding,
+        schemas: &dyn SchemaStore,
+    ) -> Checked<bool> {
+        if !encoding.format.has_registry() {
+            return Ok(false);
+        }
+        let latest = schemas.latest(topic, Part::Value)?;
+        Ok(latest.is_some() && self.values.record_types(topic, encoding, latest, schemas)?.len() <= 1)
     }
 
     fn is_plain_json(&self) -> bool {
@@ -249,27 +256,38 @@ impl PartSurvey {
         schemas: &dyn SchemaStore,
     ) -> Checked<()> {
         let has_messages = layout.encoding.format == RecordFormat::Protobuf;
-        let mut frames = Vec::from_iter(self.frames.iter().rev());
-        frames.dedup_by(|one, other| one.id == other.id && !has_messages);
-        let mut whole = (latest.is_some() && !has_messages).then(|| SqlType::Struct(layout.columns.clone()));
-        let mut types: Vec<(String, Option<String>, SchemaId)> = Vec::new();
-        for frame in frames.into_iter().take(SCHEMAS_MAX) {
-            let own = frame.record_type(topic, &layout.encoding, latest, schemas)?;
-            let is_new = |name: &String| types.iter().all(|(known, ..)| known != name);
-            let Some(own) = own.filter(|own| matches!(own.of, SqlType::Struct(_)) && is_new(&own.name)) else {
-                continue;
-            };
-            whole = Some(whole.map_or(own.of.clone(), |whole| with_fields_of(&whole, &own.of)));
-            types.push((own.name, own.message, frame.id));
-        }
+        let mut types = self.record_types(topic, &layout.encoding, latest, schemas)?;
+        let of_subject = (latest.is_some() && !has_messages).then(|| SqlType::Struct(layout.columns.clone()));
+        let all = of_subject.into_iter().chain(types.iter().map(|(own, _)| own.of.clone()));
+        let whole = all.reduce(|whole, own| with_fields_of(&whole, &own));
         let Some(SqlType::Struct(columns)) = whole.filter(|whole| !whole.is_too_large()) else { return Ok(()) };
         let only = types.pop().filter(|_| types.is_empty());
         layout.columns = columns;
         // The defaults and the names of one type do not hold for the others.
-        let newest = only.as_ref().and_then(|(.., id)| if let SchemaId::Number(id) = id { Some(*id) } else { None });
+        let newest = only.as_ref().and_then(|(_, id)| if let SchemaId::Number(id) = id { Some(*id) } else { None });
         layout.encoding.schema_id = latest.or(newest);
-        layout.encoding.full_name = only.and_then(|(_, message, _)| message);
+        layout.encoding.full_name = only.and_then(|(own, _)| own.message);
         Ok(())
+    }
+
+    /// Returns the newest version of each type of record, with the id of its schema.
+    fn record_types(
+        &self,
+        topic: &str,
+        encoding: &PartEncoding,
+        latest: Option<i32>,
+        schemas: &dyn SchemaStore,
+    ) -> Checked<Vec<(RecordType, SchemaId)>> {
+        let mut frames = Vec::from_iter(self.frames.iter().rev());
+        frames.dedup_by(|one, other| one.id == other.id && encoding.format != RecordFormat::Protobuf);
+        let mut types: Vec<(RecordType, SchemaId)> = Vec::new();
+        for frame in frames.into_iter().take(SCHEMAS_MAX) {
+            let is_new = |own: &RecordType| types.iter().all(|(known, _)| known.name != own.name);
+            let own = frame.record_type(topic, encoding, latest, schemas)?;
+            let own = own.filter(|own| matches!(own.of, SqlType::Struct(_)) && is_new(own));
+            types.extend(own.map(|own| (own, frame.id)));
+        }
+        Ok(types)
     }
 }
 

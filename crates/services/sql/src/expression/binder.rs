@@ -88,7 +88,7 @@ impl<'a> Binder<'a> {
         if bound.of.is_too_large() {
             return Err(term.span.error("the type of this expression has too many levels or parts"));
         }
-        self.note_casts(term, &bound);
+        self.note_term(term, &bound);
         if !self.rules.is_transient {
             bound.cut_to_ms();
         }

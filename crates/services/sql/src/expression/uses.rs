@@ -25,6 +25,17 @@ pub(crate) struct NameUses {
     /// How often the statement divides or prints an integer of an undeclared source. The same number gives another result there
     /// as a `DOUBLE`.
     pub(crate) integer_uses: usize,
+    /// How often it computes a decimal from such an integer. A `DOUBLE` may round that result.
+    pub(crate) decimal_uses: usize,
+}
+
+impl NameUses {
+    /// Returns whether the result could be another one if some of these columns were of the type `DOUBLE`.
+    pub(crate) fn needs_exact_numbers(&self, columns: &[(String, SqlType)]) -> bool {
+        let is_used = |name: &String| self.found.contains(name) || self.starred.contains(name);
+        self.integer_uses + self.decimal_uses > 0
+            && columns.iter().any(|(name, of)| is_used(name) && exact_numbers(of) > 0)
+    }
 }
 
 /// Counts the integers and the decimals within a type.
@@ -51,10 +62,13 @@ impl Binder<'_> {
         }
     }
 
-    /// Notes the casts of a bound term. The operand of a concatenation has a cast around it.
-    pub(super) fn note_casts(&mut self, term: &Term, bound: &Expression) {
+    /// Notes the casts and the decimal result of a bound term. The operand of a concatenation has a cast around it.
+    pub(super) fn note_term(&mut self, term: &Term, bound: &Expression) {
         if matches!(term.form, TermForm::Cast(_) | TermForm::RoundingCast(_)) {
             self.casts.insert([term.span.start, term.span.end]);
+        } else if bound.of.contains(|part| matches!(part, SqlType::Decimal { .. })) {
+            let is_sampled = || bound.operands.iter().any(|operand| self.has_sampled_type(operand));
+            self.note(|uses| uses.decimal_uses += usize::from(is_sampled()));
         }
         let is_printing = |it: &&Expression| it.operator == Operator::Cast && it.of.contains(SqlType::is_text);
         for printed in bound.operands.iter().chain([bound]).filter(is_printing).flat_map(|cast| &cast.operands) {

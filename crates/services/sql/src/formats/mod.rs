@@ -22,6 +22,6 @@ pub(crate) use json::JsonSurprises;
 #[cfg(test)]
 pub(crate) use json::read_json;
 pub(crate) use reader::{PartReader, SchemaHeaders, id_header, text};
-pub(crate) use record_types::{EnvelopeTypes, RecordFrame, with_fields_of, with_wider_leaves};
+pub(crate) use record_types::{EnvelopeTypes, RecordFrame, RecordType, with_fields_of, with_wider_leaves};
 pub(crate) use registry::{CodecError, MemorySchemas, RemoteSchemas, SchemaStore, subject};
 pub(crate) use writer::PartWriter;

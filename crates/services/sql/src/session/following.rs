@@ -23,6 +23,9 @@ use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
+const NEW_ROUNDING: &str = "A field with only integers so far is now a DOUBLE. The rows above were computed with exact decimals, \
+                            and those below may be rounded. To choose its type, cast the field to DECIMAL or DOUBLE.";
+
 struct FollowingQuery<'a> {
     session: &'a SqlSession,
     select: &'a Select,
@@ -191,11 +194,15 @@ impl FollowingQuery<'_> {
         let uses = RefCell::default();
         let plan = self.session.following_plan(self.select, sources, self.types, &uses)?;
         let plan = QueryPlan { gaps: self.query.plan.gaps.clone(), ..plan };
-        let changes_rows = uses.borrow().integer_uses != self.doubts.uses.integer_uses;
+        let before = std::mem::replace(&mut self.doubts.uses, uses.take());
+        let changes_rounding = before.decimal_uses != self.doubts.uses.decimal_uses;
+        let changes_rows =
+            before.integer_uses != self.doubts.uses.integer_uses || changes_rounding && !self.out.has_rows();
         if changes_rows && self.out.has_rows() {
             return Err(changed_rows().into());
+        } else if changes_rounding && !changes_rows {
+            self.out.warn(NEW_ROUNDING);
         }
-        self.doubts.uses = uses.take();
         let needs_records = changes_rows || plan.grouping.is_some() || !plan.joins.is_empty();
         if !needs_records {
             self.query.report_losses(&mut self.out);

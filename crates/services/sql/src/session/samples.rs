@@ -7,7 +7,7 @@ use crate::catalog::{Relation, check_relation};
 use crate::define::{TopicCatalog, TopicShape};
 use crate::error::{Checked, SqlError, UnknownName, suggestion};
 use crate::expression::NameUses;
-use crate::formats::{SchemaHeaders, Widening};
+use crate::formats::{PartLayout, SchemaHeaders, Widening};
 use crate::plan::Purpose;
 use crate::stored::{QueryChains, SourceOrigin, TableHistories, unknown_gaps};
 use crate::syntax::tree::Identifier;
@@ -39,13 +39,15 @@ pub(super) struct StatementSamples {
     topics: BTreeMap<String, SampledTopic>,
     /// The topics that have no value from which columns could be inferred.
     empty: Vec<String>,
-    /// The topics whose integers the statement may divide or print, and that have more records than were read for their columns.
+    /// The topics whose integers could give another result as a `DOUBLE`, and that have more records than were read for their columns.
     unchecked: Vec<String>,
 }
 
 struct SampledTopic {
     survey: TopicSurvey,
     offsets: Cursor,
+    /// The values as the statement was last planned with them.
+    values: Option<PartLayout>,
     /// The survey has the samples, and so many first bytes of the topic. With `usize::MAX`, it has all records.
     searched_bytes: usize,
     is_hidden_table: bool,
@@ -91,16 +93,15 @@ impl ClusterTopics {
     }
 
     /// Adds further records to the samples where they leave open what the statement means: it has an unknown name, it names
-    /// a field that is null in all samples, or it divides or prints a field that has no fraction in them. Returns whether it has read any.
+    /// a field that is null in all samples, or its result depends on a field having no fraction. Returns whether it has read any.
     pub(super) fn search(&self, uses: &NameUses, unknown: Option<UnknownName>) -> Checked<bool> {
         let StatementSamples { topics, unchecked, .. } = &mut *self.samples.borrow_mut();
         let is_named = |name: &str| uses.found.contains(name);
         let lacks_value = |survey: &TopicSurvey| survey.lacks_value(&is_named);
-        let is_used = |name: &str| is_named(name) || uses.starred.contains(name);
         let mut has_read = false;
         unchecked.clear();
         for (name, topic) in topics.iter_mut().filter(|(_, topic)| topic.searched_bytes < usize::MAX) {
-            let needs_integers = uses.integer_uses > 0 && topic.survey.has_integers(&is_used);
+            let needs_integers = topic.values.as_ref().is_some_and(|values| uses.needs_exact_numbers(&values.columns));
             let bytes = match unknown {
                 Some(UnknownName::Other) => SEARCHED_BYTES_MAX,
                 Some(UnknownName::Misspelt) => MISSPELT_BYTES_MAX,
@@ -110,8 +111,11 @@ impl ClusterTopics {
             if bytes > topic.searched_bytes || lacks_value(&topic.survey) {
                 self.search_topic(name, topic, bytes, &lacks_value)?;
                 has_read = true;
+            } else if let Some(values) = topic.values.as_ref().filter(|_| needs_integers)
+                && !topic.survey.is_typed_by_subject(name, &values.encoding, &*self.schemas)?
+            {
+                unchecked.push(name.clone());
             }
-            unchecked.extend(needs_integers.then(|| name.clone()));
         }
         Ok(has_read)
     }
@@ -121,7 +125,7 @@ impl ClusterTopics {
         let unchecked = &mut self.samples.borrow_mut().unchecked;
         unchecked.swap_remove(unchecked.iter().position(|it| it == topic)?);
         Some(format!(
-            "The query has read only a part of {topic}. A field without a fraction there counts as an integer, so / drops its remainder and its text has no point. To choose its type, cast the field to BIGINT or DOUBLE."
+            "The query has read only a part of {topic}. A field without a fraction there counts as an integer, so / drops its remainder, its text has no point, and * 0.1 is not rounded. To choose its type, cast the field to BIGINT or DOUBLE."
         ))
     }
 
@@ -173,7 +177,8 @@ impl ClusterTopics {
         }
         let offsets = Cursor(all);
         let is_hidden_table = self.is_catalog_hidden.get() && self.has_table_changes(&topic.name, &offsets)?;
-        Ok(SampledTopic { survey, offsets, searched_bytes: if is_complete { usize::MAX } else { 0 }, is_hidden_table })
+        let searched_bytes = if is_complete { usize::MAX } else { 0 };
+        Ok(SampledTopic { survey, offsets, values: None, searched_bytes, is_hidden_table })
     }
 
     /// Returns the names of the fields that the schema or the samples of a topic's values have.
@@ -239,7 +244,7 @@ impl TopicCatalog for ClusterTopics {
             return if hint.ends_with('?') { Err(unknown) } else { Ok(None) };
         };
         let StatementSamples { topics, empty, .. } = &mut *self.samples.borrow_mut();
-        let SampledTopic { survey, .. } = match topics.entry(topic.name.clone()) {
+        let SampledTopic { survey, values, .. } = match topics.entry(topic.name.clone()) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => new.insert(self.sample(&topic)?),
         };
@@ -259,6 +264,7 @@ impl TopicCatalog for ClusterTopics {
                 )));
             }
         };
+        *values = Some(value.clone());
         let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
         let relation = Relation { partitions, ..survey.relation(&topic.name, value, purpose, &*self.schemas)? };
         check_relation(&relation, name.span).map(|()| Some(relation))

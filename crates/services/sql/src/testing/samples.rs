@@ -19,6 +19,16 @@ use ottla_search::display::Mask;
 /// The topic `t` of a test, of which only the first records are samples.
 struct SampledTopic<'a>(&'a TestBench, usize);
 
+impl SampledTopic<'_> {
+    fn survey(&self) -> TopicSurvey {
+        let mut survey = TopicSurvey::default();
+        for record in self.0.topics.log.iter().take(self.1) {
+            survey.add(None, record.value.as_deref().map(|value| (value, SchemaHeaders::default())), Widening::Any);
+        }
+        survey
+    }
+}
+
 impl TopicCatalog for SampledTopic<'_> {
     fn shape(&self, topic: &str) -> Checked<Option<TopicShape>> {
         self.0.topics.shape(topic)
@@ -41,10 +51,7 @@ impl TopicCatalog for SampledTopic<'_> {
     }
 
     fn undeclared(&self, _: &Identifier, purpose: Purpose) -> Checked<Option<Relation>> {
-        let mut survey = TopicSurvey::default();
-        for record in self.0.topics.log.iter().take(self.1) {
-            survey.add(None, record.value.as_deref().map(|value| (value, SchemaHeaders::default())), Widening::Any);
-        }
+        let survey = self.survey();
         let value = survey.described_values("t", &*self.0.schemas)?;
         let value = value.unwrap_or_else(|| survey.inferred_values(&Mask::default()));
         survey.relation("t", value, purpose, &*self.0.schemas).map(Some)
@@ -164,6 +171,26 @@ fn topic_has_the_columns_of_all_its_record_types() {
 fn second_record_type_changes_no_result_in_silence_wherever_it_stands() {
     for [usual, unusual] in EVENTS {
         assert_independent(usual, unusual, &register_event_types, &["SELECT * FROM t", "SELECT SUM(total) FROM t"]);
+    }
+}
+
+#[test]
+fn only_the_subject_of_a_topic_with_one_record_type_declares_its_types() {
+    let [placed, refunded] = EVENTS[0];
+    let text = r#"{"type": "record", "name": "Placed", "fields": [{"name": "total", "type": "long"}]}"#.to_owned();
+    let own = Definition { format: Format::Avro, text, ..Definition::default() };
+    for (has_subject, values, expected) in
+        [(true, &[placed][..], true), (true, &[placed, refunded], false), (false, &[placed], false)]
+    {
+        let bench = with_values(values.iter().copied());
+        register_event_types(&bench);
+        if has_subject {
+            bench.schemas.insert("t-value".to_owned(), None, own.clone());
+        }
+        let survey = SampledTopic(&bench, usize::MAX).survey();
+        let layout = survey.described_values("t", &*bench.schemas).unwrap().unwrap();
+
+        assert_eq!(survey.is_typed_by_subject("t", &layout.encoding, &*bench.schemas).unwrap(), expected);
     }
 }
 
