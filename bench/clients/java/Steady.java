@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.Scanner;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.locks.LockSupport;
@@ -19,11 +20,13 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
  * The loads of `ottla-bench defaults` by the Java client. It reads three lines for each run:
- * `join ADDRESS TOPIC PARTITIONS GROUPS [NAME=VALUE]…`, `run RECORDS_A_SECOND COUNT SIZE`, and `leave`.
+ * `join ADDRESS TOPIC PARTITIONS GROUPS [NAME=VALUE]…`, `run RECORDS_A_SECOND COUNT SIZE` or `flood SECONDS SIZE`, and `leave`.
  * A name is `producers`, `transaction` (the records of each), or a setting behind `producer.` or `consumer.`.
  */
 class Steady {
     private static final byte[] ORDERS = orders();
+    /** A prime, so that the samples fall on all places of a batch. */
+    private static final int SAMPLED_EVERY = 61;
 
     private final String topic;
     private final Map<String, String> options = new HashMap<>();
@@ -43,7 +46,11 @@ class Steady {
                 steady.join(Integer.parseInt(join[3]), Integer.parseInt(join[4]));
                 System.out.println("figures joined");
                 String[] run = lines.nextLine().split("\t");
-                steady.run(Double.parseDouble(run[1]), Integer.parseInt(run[2]), Integer.parseInt(run[3]));
+                if (run[0].equals("flood")) {
+                    steady.flood(Double.parseDouble(run[1]), Integer.parseInt(run[2]));
+                } else {
+                    steady.run(Double.parseDouble(run[1]), Integer.parseInt(run[2]), Integer.parseInt(run[3]));
+                }
                 lines.nextLine();
                 steady.leave();
                 System.out.println("figures left");
@@ -146,7 +153,8 @@ class Steady {
             if (transaction > 0 && number % transaction == 0) {
                 producers.get(0).beginTransaction();
             }
-            send(number, size, acknowledged);
+            int place = number;
+            send(number, place, size, () -> acknowledged[place] = System.nanoTime());
             if (transaction > 0 && ((number + 1) % transaction == 0 || number + 1 == count)) {
                 producers.get(0).commitTransaction();
             }
@@ -157,15 +165,32 @@ class Steady {
         System.out.println("figures " + seconds + (count == 0 ? "" : quantiles(acknowledged, begun, rate) + quantiles(received, begun, rate)));
     }
 
-    /** Each value begins with its number. */
-    void send(int number, int size, long[] acknowledged) {
+    /** Sends as fast as the nodes acknowledge. Prints the records, the seconds, and the p50 and p99 from sending to acknowledgement. */
+    void flood(double seconds, int size) throws InterruptedException {
+        received = new long[1];
+        var samples = new ConcurrentLinkedQueue<Double>();
+        long begun = System.nanoTime();
+        int count = 0;
+        for (long now = begun; now - begun < seconds * 1e9; now = System.nanoTime()) {
+            long sent = now;
+            send(count, 0, size, count % SAMPLED_EVERY == 0 ? () -> samples.add((System.nanoTime() - sent) / 1e6) : () -> { });
+            count++;
+        }
+        producers.forEach(KafkaProducer::flush);
+        read.acquire(count * readers.size());
+        double passed = (System.nanoTime() - begun) / 1e9;
+        System.out.println("figures " + count + " " + passed + quantiles(samples.stream().mapToDouble(it -> it).toArray()));
+    }
+
+    /** Each value begins with its place in `received`. */
+    void send(int number, int place, int size, Runnable acknowledge) {
         int start = (int) ((long) number * size % (ORDERS.length - size));
-        byte[] value = ByteBuffer.wrap(Arrays.copyOfRange(ORDERS, start, start + size)).putInt(number).array();
+        byte[] value = ByteBuffer.wrap(Arrays.copyOfRange(ORDERS, start, start + size)).putInt(place).array();
         producers.get(number % producers.size()).send(new ProducerRecord<>(topic, Integer.toString(number).getBytes(), value), (written, error) -> {
             if (error != null) {
                 halt(error);
             }
-            acknowledged[number] = System.nanoTime();
+            acknowledge.run();
         });
     }
 
@@ -173,6 +198,10 @@ class Steady {
     static String quantiles(long[] times, long begun, double rate) {
         double[] latencies = new double[times.length - times.length / 10];
         Arrays.setAll(latencies, at -> (times[at + times.length / 10] - begun) / 1e6 - (at + times.length / 10) * 1e3 / rate);
+        return quantiles(latencies);
+    }
+
+    static String quantiles(double[] latencies) {
         Arrays.sort(latencies);
         return " " + latencies[latencies.length / 2] + " " + latencies[(int) (latencies.length * 0.99)];
     }

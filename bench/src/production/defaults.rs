@@ -18,8 +18,10 @@ use crate::server::process::output;
 
 /// Bytes of each value.
 const SIZE: usize = 1 << 10;
-/// A run at the highest rate has so many records for each second of `--seconds`.
+/// The segments of a run at the highest rate roll if it reaches so many records a second.
 const HIGHEST_RECORDS: f64 = 50_000.0;
+/// The page cache takes a shorter run at the highest rate without waiting for the disk.
+const HIGHEST_DURATION: Duration = Duration::from_secs(60);
 
 /// Arguments of `defaults`.
 #[derive(clap::Args, Clone, Debug)]
@@ -104,6 +106,21 @@ impl RealClients<'_> {
         }
         self.send(&[&"join", &trial.cluster.client_address(has_tls), &trial.target.topic, &partitions, &groups], pairs)
     }
+
+    /// Returns the number of records, the seconds, and the latencies.
+    fn write_steadily(&self, duration: Duration) -> Result<Vec<f64>> {
+        let count = (self.records_a_second * duration.as_secs_f64()).ceil();
+        let line = self.send(&[&"run", &self.records_a_second, &count, &SIZE], Vec::new())?;
+        if count == 0.0 {
+            std::thread::sleep(duration);
+        }
+        Ok(std::iter::once(count).chain(numbers(&line)).collect())
+    }
+
+    /// Returns the same for the highest rate.
+    fn flood(&self, duration: Duration) -> Result<Vec<f64>> {
+        Ok(numbers(&self.send(&[&"flood", &duration.as_secs_f64(), &SIZE], Vec::new())?).collect())
+    }
 }
 
 impl Work for RealClients<'_> {
@@ -125,31 +142,33 @@ impl Work for RealClients<'_> {
         TopicShape::rolling(self.load.partitions, self.records_a_second * SIZE as f64 * seconds)
     }
 
+    fn duration(&self, usual: Duration) -> Duration {
+        if matches!(self.load.rate, OfferedRate::Highest) { usual.max(HIGHEST_DURATION) } else { usual }
+    }
+
     fn measure(&self, trial: &Trial<'_>) -> Result<Figures> {
         self.join(trial)?;
-        let count = (self.records_a_second * trial.duration.as_secs_f64()).ceil() as u64;
         let is_steady = !matches!(self.load.rate, OfferedRate::Highest);
-        let rate = if is_steady { self.records_a_second } else { 1e9 };
         let (cpu_before, before) = (trial.cpu()?, BusySample::of(&trial.cluster.pids()?)?);
-        let line = self.send(&[&"run", &rate, &count, &SIZE], Vec::new())?;
-        if count == 0 {
-            std::thread::sleep(trial.duration);
-        }
+        let numbers = if is_steady { self.write_steadily(trial.duration) } else { self.flood(trial.duration) }?;
         let (after, cpu) = (BusySample::of(&trial.cluster.pids()?)?, trial.cpu()?.since(cpu_before).total());
         self.send(&[&"leave"], Vec::new())?;
-        let numbers: Vec<f64> = line.split_whitespace().filter_map(|word| word.parse().ok()).collect();
-        let Some((seconds, latencies)) = numbers.split_first() else {
-            return Err(said(format_args!("a client has measured {line:?}")));
+        let [count, seconds, latencies @ ..] = &numbers[..] else {
+            return Err(said(format_args!("a client has measured only {numbers:?}")));
         };
-        let megabytes = count as f64 * SIZE as f64 / 1e6;
+        let megabytes = count * SIZE as f64 / 1e6;
         let mut figures =
             Figures::from([(Figure::Idle, after.idle_since(&before)), (Figure::WriteMegabytes, megabytes / seconds)]);
         figures.extend(is_steady.then(|| (Figure::Busy, after.busy_since(&before))));
-        figures.extend((count > 0).then(|| (Figure::Cpu, cpu.as_secs_f64() * 1e3 / megabytes)));
-        if is_steady && trial.duration >= Self::DURATION {
+        figures.extend((megabytes > 0.0).then(|| (Figure::Cpu, cpu.as_secs_f64() * 1e3 / megabytes)));
+        if trial.duration >= Self::DURATION {
             let names = [Figure::AckP50, Figure::AckP99, Figure::EndToEndP50, Figure::EndToEndP99];
             figures.extend(names.into_iter().zip(latencies.iter().copied()));
         }
         Ok(figures)
     }
+}
+
+fn numbers(line: &str) -> impl Iterator<Item = f64> {
+    line.split_whitespace().filter_map(|word| word.parse().ok())
 }

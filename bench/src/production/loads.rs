@@ -1,4 +1,4 @@
-//! The loads of real clients. Apart from `java-busy` and `highest-rate`, they leave CPU idle on two cores, also beside Apache Kafka.
+//! The loads of real clients. Apart from `java-busy`, `batches-busy` and `highest-rate`, they leave CPU idle on two cores, also beside Apache Kafka.
 
 /// Keyed records at a steady rate, and groups of one member that read all of them.
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +41,7 @@ const fn batches(name: &'static str, codec: &'static str) -> ClientLoad {
     ClientLoad { name, codec: Some(codec), rate: OfferedRate::Records(10_000.0), ..JAVA }
 }
 
-pub(super) const HEADLINE: [ClientLoad; 14] = [
+pub(super) const HEADLINE: [ClientLoad; 15] = [
     JAVA,
     ClientLoad { name: "librdkafka", is_librdkafka: true, ..JAVA },
     ClientLoad { name: "slow-producers", options: &["producers=100"], ..LIGHT },
@@ -59,6 +59,7 @@ pub(super) const HEADLINE: [ClientLoad; 14] = [
     batches("batches-zstd", "zstd"),
     batches("batches-gzip", "gzip"),
     ClientLoad { name: "java-busy", rate: OfferedRate::Records(10_000.0), ..JAVA },
+    ClientLoad { rate: OfferedRate::Records(40_000.0), ..batches("batches-busy", "none") },
     ClientLoad { rate: OfferedRate::Highest, ..batches("highest-rate", "none") },
 ];
 

@@ -108,6 +108,10 @@ pub(super) trait Work {
     fn is_repetition(&self) -> bool {
         false
     }
+    /// Returns the length of a run that counts.
+    fn duration(&self, usual: Duration) -> Duration {
+        usual
+    }
     /// Returns the topic for a run of this length.
     fn topic(&self, duration: Duration) -> TopicShape;
     /// Does the work once.
@@ -242,7 +246,7 @@ impl Stage<'_> {
             let pids: Vec<String> = self.clusters[at].pids()?.iter().map(u32::to_string).collect();
             eprintln!("round {round} {} {label}: pids {}", work.name(), pids.join(","));
             std::thread::sleep(self.options.hold.unwrap_or_default());
-            let figures = self.measure(at, work, target, self.duration)?;
+            let figures = self.measure(at, work, target, work.duration(self.duration))?;
             results.add(&work.name(), &label, figures);
             self.options.json.iter().try_for_each(|path| results.write(path))?;
         }
