@@ -29,11 +29,13 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         _run_server(options, parts, None, folder / "kafka", tally)
     for workers in options.workers.split(",") if options.server == "ottla" else ():
         _run_server(options, parts, int(workers), folder / f"ottla-{workers}", tally)
+    if options.server == "ottla" and not tally.failed:
+        _write_latencies([part for part in parts if part in LOADS], options)
     return not tally.failed
 
 
 def _run_server(options: argparse.Namespace, parts: list[str], workers: int | None, folder: pathlib.Path, tally: Tally) -> None:
-    label = f"Ottla, workers: {workers}" if workers else "Kafka"
+    label = _label(workers)
     with slow_disk(folder) as disk, processes.scope():
         cluster = LoadedCluster(folder, disk, workers, options)
         if not workers:
@@ -44,7 +46,7 @@ def _run_server(options: argparse.Namespace, parts: list[str], workers: int | No
             if part in LIMITS:
                 tally.check(f"{label}: {part} is measured", functools.partial(_measure_limit, cluster, label, part))
             elif workers:
-                tally.check(f"{label}: {part} is served, and costs no membership", functools.partial(_judge_ottla, cluster, label, part))
+                tally.check(f"{label}: {part} is served, and costs no membership", functools.partial(_judge_ottla, cluster, workers, part))
             else:
                 tally.check(f"{label}: {part} is served", functools.partial(_keep_kafka, cluster, part, min(options.seconds, options.prepare)))
 
@@ -58,11 +60,12 @@ def _measure_limit(cluster: LoadedCluster, label: str, part: str) -> None:
         equal((dict(cluster.disruptions() - earlier), cluster.small_report()["rebalances"]), ({}, 0))
 
 
-def _judge_ottla(cluster: LoadedCluster, label: str, load: str) -> None:
+def _judge_ottla(cluster: LoadedCluster, workers: int, load: str) -> None:
     result = measure(cluster, load, cluster.seconds)
-    _print_row(label, *result.cells())
-    if _kept(cluster, load).exists():
-        _print_row("over Kafka's", *result.ratios_to(LoadResult(**json.loads(_kept(cluster, load).read_text()))))
+    _print_row(_label(workers), *result.cells())
+    _keep(result, workers, cluster.seconds)
+    if of_kafka := _kept(None, load, cluster.seconds):
+        _print_row("over Kafka's", *result.ratios_to(of_kafka))
     result.expect_undisturbed()
     result.expect_loaded()
 
@@ -72,11 +75,35 @@ def _keep_kafka(cluster: LoadedCluster, load: str, warm_run_s: float) -> None:
     result = measure(cluster, load, cluster.seconds)
     _print_row("Kafka", *result.cells())
     result.expect_loaded()
-    _kept(cluster, load).write_text(json.dumps(dataclasses.asdict(result)))
+    _keep(result, None, cluster.seconds)
 
 
-def _kept(cluster: LoadedCluster, load: str) -> pathlib.Path:
-    return cache.folder() / f"neighbours-{cache.release('broker')}-{load}-{cluster.seconds:g}s.json"
+def _label(workers: int | None) -> str:
+    return f"Ottla, workers: {workers}" if workers else "Kafka"
+
+
+def _file(workers: int | None, load: str, seconds: float) -> pathlib.Path:
+    server = f"ottla-{workers}" if workers else cache.release("broker")
+    return cache.folder() / f"neighbours-{server}-{load}-{seconds:g}s.json"
+
+
+def _keep(result: LoadResult, workers: int | None, seconds: float) -> None:
+    _file(workers, result.load, seconds).write_text(json.dumps(dataclasses.asdict(result)))
+
+
+def _kept(workers: int | None, load: str, seconds: float) -> LoadResult | None:
+    file = _file(workers, load, seconds)
+    return LoadResult(**json.loads(file.read_text())) if file.exists() else None
+
+
+def _write_latencies(loads: list[str], options: argparse.Namespace) -> None:
+    """Writes the latencies of Kafka and of Ottla's last run in the format from which `ottla-bench plot` draws."""
+    servers = {"ottla": int(options.workers.split(",")[-1]), "kafka": None}
+    runs = [{"work": load, "server": server, "ack_p50": result.p50_ms["leader"], "ack_p99": result.p99_ms["leader"]}
+            for load in loads for server, workers in servers.items() if (result := _kept(workers, load, options.seconds))]
+    file = cache.folder() / "neighbours.json"
+    file.write_text(json.dumps({"load": "A small client writes to a node that also serves a heavy load", "runs": runs}))
+    print(f"     ottla-bench plot {file} draws the latencies", flush=True)
 
 
 def _print_row(*cells: str) -> None:
