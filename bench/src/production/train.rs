@@ -36,6 +36,9 @@ const QUERIES: &str = "
     CREATE STREAM large WITH (VALUE_FORMAT='AVRO') AS SELECT id, shop, cents FROM orders WHERE cents > 100;
     CREATE TABLE sums AS SELECT shop, SUM(cents) AS cents, MIN(id) AS id FROM large WINDOW TUMBLING (SIZE 1 MINUTE) GROUP BY shop;
     CREATE STREAM placed AS SELECT o.shop, id, city FROM orders o LEFT JOIN shops s ON o.shop = s.shop;
+    CREATE MATERIALIZED VIEW totals AS SELECT o.shop, city, SUM(cents) AS cents, MIN(id) AS id
+        FROM orders o LEFT JOIN shops s ON o.shop = s.shop GROUP BY 1, 2;
+    SELECT id FROM totals WHERE id = 0 EMIT CHANGES LIMIT 1;
     SELECT id FROM sums WHERE id = 0 EMIT CHANGES LIMIT 1;
     SELECT id FROM placed WHERE id = 0 EMIT CHANGES LIMIT 1;
     SELECT shop, COUNT(*) AS n, SUM(cents) AS total FROM orders WHERE cents > 10 GROUP BY shop ORDER BY total DESC LIMIT 5";
