@@ -37,7 +37,7 @@ const QUERIES: &str = "
     CREATE TABLE sums AS SELECT shop, SUM(cents) AS cents, MIN(id) AS id FROM large WINDOW TUMBLING (SIZE 1 MINUTE) GROUP BY shop;
     CREATE STREAM placed AS SELECT o.shop, id, city FROM orders o LEFT JOIN shops s ON o.shop = s.shop;
     CREATE MATERIALIZED VIEW totals AS SELECT o.shop, city, SUM(cents) AS cents, MIN(id) AS id
-        FROM orders o LEFT JOIN shops s ON o.shop = s.shop GROUP BY 1, 2;
+        FROM orders o LEFT JOIN shops s AS OF NOW ON o.shop = s.shop GROUP BY 1, 2;
     SELECT id FROM totals WHERE id = 0 EMIT CHANGES LIMIT 1;
     SELECT id FROM sums WHERE id = 0 EMIT CHANGES LIMIT 1;
     SELECT id FROM placed WHERE id = 0 EMIT CHANGES LIMIT 1;
