@@ -54,7 +54,7 @@ impl ResultSink for ShownRows {
 
     fn warn(&mut self, sentence: &str) {
         self.rows.extend(sentence.starts_with("The query has read only a part").then(|| "a part".to_owned()));
-        self.rows.extend(sentence.contains("those below may be rounded").then(|| "rounded".to_owned()));
+        self.rows.extend(sentence.contains("below may be rounded").then(|| "rounded".to_owned()));
     }
 }
 
@@ -156,6 +156,18 @@ async fn record_type_that_no_sample_has_widens_a_column_or_is_warned_of() {
 
         assert_eq!(rows(&client, "SELECT price / 2 FROM t LIMIT 1").await.unwrap(), expected, "{count} records");
     }
+}
+
+#[tokio::test]
+async fn decimal_that_is_only_read_needs_no_check_of_the_topic() {
+    let decimal = r#""type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}"#;
+    let after = format!(r#"{{"field":"after","type":"struct","fields":[{{"field":"amount",{decimal}}}]}}"#);
+    let value =
+        format!(r#"{{"schema":{{"type":"struct","fields":[{after}]}},"payload":{{"after":{{"amount":"ZA=="}}}}}}"#);
+    let (_broker, client) = with_values(100_001, |_| value.clone()).await;
+
+    assert_eq!(rows(&client, "SELECT after->amount FROM t LIMIT 1").await.unwrap(), ["1.00"]);
+    assert_eq!(rows(&client, "SELECT after->amount * 2 FROM t LIMIT 1").await.unwrap(), ["2.00", "a part"]);
 }
 
 #[tokio::test]

@@ -80,6 +80,23 @@ fn used_columns(source: &PlannedSource) -> impl Iterator<Item = &(String, SqlTyp
     })
 }
 
+/// Returns whether a column has a text where a type of record has a number, at any depth.
+fn has_number_as_text(column: &SqlType, own: &SqlType) -> bool {
+    match (column, own) {
+        (SqlType::Struct(all), SqlType::Struct(own)) => all
+            .iter()
+            .any(|(name, of)| own.iter().any(|(own_name, own)| own_name == name && has_number_as_text(of, own))),
+        (SqlType::Array(of), SqlType::Array(own)) => has_number_as_text(of, own),
+        _ => column.is_text() && own.is_number(),
+    }
+}
+
+fn numbers_as_texts(column: &str) -> String {
+    format!(
+        "The column {column} has numbers in some records and other values in others. It is read as a text, so 9 sorts after 11. To compare numbers, cast it, as in NULLIF(n::text, 'n/a')::double."
+    )
+}
+
 impl RecordDoubts {
     pub(crate) fn of(uses: NameUses) -> RecordDoubts {
         RecordDoubts { uses, ..RecordDoubts::default() }
@@ -116,6 +133,10 @@ impl RecordDoubts {
         for known in used_columns(source) {
             let (name, of) = columns.iter().find(|(name, _)| *name == known.0).unwrap_or(known);
             is_wider |= *of != known.1;
+            if self.uses.found.contains(name) && fields.iter().any(|it| it.0 == *name && has_number_as_text(of, &it.1))
+            {
+                self.add(numbers_as_texts(name));
+            }
             if fields.iter().any(|field| field.0 == *name && with_fields_of(of, &field.1) != *of) {
                 self.add(format!("Some records have a schema that no sample has, with more in {name} than the column shows. To read it, declare the column with CREATE STREAM."));
             }
@@ -141,6 +162,9 @@ impl RecordDoubts {
                 self.add(format!(
                     "Some records have another kind of JSON than the samples in the column {name}, which is read as {of}. ROWVAL->'{name}' keeps its type."
                 ));
+            }
+            if surprises.has_mixed_number && !self.uses.mixed.is_empty() && self.uses.found.contains(name) {
+                self.add(numbers_as_texts(name));
             }
             if surprises.has_rounded_integer {
                 self.add(format!("The column {name} is a DOUBLE, which rounds its largest integers. ROWVAL->>'{name}' has all digits."));

@@ -103,6 +103,9 @@ impl ResultSink for ResumedResult<'_> {
     }
 
     fn warn(&mut self, sentence: &str) {
-        self.out.warn(sentence);
+        // A run that has changed the rows ends early, and only its error matters.
+        if self.shown.is_none_or(|(rows, _)| self.rows < rows) {
+            self.out.warn(sentence);
+        }
     }
 }

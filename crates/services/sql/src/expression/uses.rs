@@ -2,6 +2,7 @@
 
 use super::binder::Binder;
 use super::{Expression, Operator};
+use crate::formats::ANY_VALUE;
 use crate::syntax::tree::{Term, TermForm};
 use crate::types::SqlType;
 use std::collections::BTreeSet;
@@ -25,8 +26,10 @@ pub(crate) struct NameUses {
     /// How often the statement divides or prints an integer of an undeclared source. The same number gives another result there
     /// as a `DOUBLE`.
     pub(crate) integer_uses: usize,
-    /// How often it computes a decimal from such an integer. A `DOUBLE` may round that result.
+    /// How often it computes a decimal from such a number. A `DOUBLE` may round that result.
     pub(crate) decimal_uses: usize,
+    /// The spans of the fields that it names without a cast, and whose samples disagree on the kind of value.
+    pub(crate) mixed: BTreeSet<[usize; 2]>,
 }
 
 impl NameUses {
@@ -62,13 +65,19 @@ impl Binder<'_> {
         }
     }
 
-    /// Notes the casts and the decimal result of a bound term. The operand of a concatenation has a cast around it.
+    /// Notes what a bound term does with the types of samples. The operand of a concatenation has a cast around it.
     pub(super) fn note_term(&mut self, term: &Term, bound: &Expression) {
+        let place = |term: &Term| [term.span.start, term.span.end];
         if matches!(term.form, TermForm::Cast(_) | TermForm::RoundingCast(_)) {
-            self.casts.insert([term.span.start, term.span.end]);
+            self.casts.insert(place(term));
+            self.note(|uses| _ = uses.mixed.remove(&place(&term.operands[0])));
+        } else if matches!(term.form, TermForm::Column(_) | TermForm::Dotted(_)) && bound.of == ANY_VALUE {
+            self.note(|uses| _ = uses.mixed.insert(place(term)));
         } else if bound.of.contains(|part| matches!(part, SqlType::Decimal { .. })) {
-            let is_sampled = || bound.operands.iter().any(|operand| self.has_sampled_type(operand));
-            self.note(|uses| uses.decimal_uses += usize::from(is_sampled()));
+            // A term that only passes a decimal on rounds nothing.
+            let is_computed = matches!(bound.operator, Operator::Arithmetic(_));
+            let computed = || bound.operands.iter().filter(|it| is_computed || it.operator == Operator::Cast);
+            self.note(|uses| uses.decimal_uses += usize::from(computed().any(|it| self.has_sampled_type(it))));
         }
         let is_printing = |it: &&Expression| it.operator == Operator::Cast && it.of.contains(SqlType::is_text);
         for printed in bound.operands.iter().chain([bound]).filter(is_printing).flat_map(|cast| &cast.operands) {

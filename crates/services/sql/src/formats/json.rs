@@ -18,6 +18,8 @@ pub(crate) struct JsonSurprises {
     pub(crate) has_unknown_field: bool,
     /// A value is converted, such as a number to a text or a string to a number.
     pub(crate) has_other_kind: bool,
+    /// A number is read as a text, because other samples have another kind of value there.
+    pub(crate) has_mixed_number: bool,
     pub(crate) has_wider_number: bool,
     /// An integer is too large for a `DOUBLE` to hold it exactly.
     pub(crate) has_rounded_integer: bool,
@@ -83,6 +85,7 @@ pub(super) fn is_expected(json: &str, of: &SqlType) -> bool {
         (Some(b'n'), _) | (Some(b't' | b'f'), SqlType::Boolean) => true,
         (Some(b'"'), _) => of.is_text(),
         (Some(b'-' | b'0'..=b'9'), SqlType::Double) => json.len() < 16 || json.contains('.'),
+        (Some(b'-' | b'0'..=b'9'), SqlType::JsonOrText { .. }) => false,
         (_, SqlType::BigInt) => json.len() < 19 && json.bytes().all(|byte| matches!(byte, b'-' | b'0'..=b'9')),
         _ => of.has_json(),
     }
@@ -101,6 +104,7 @@ impl JsonSurprises {
             }
             SqlType::Array(of) => items(json).into_iter().flatten().for_each(|item| self.add(item, of)),
             SqlType::Map(_, of) => _ = each_member(json, |_, json| self.add(json, of)),
+            SqlType::JsonOrText { .. } => self.has_mixed_number = true,
             _ if of.is_number() && !json.starts_with('"') => {
                 let is_rounded = |whole: i128| *of == SqlType::Double && whole as f64 as i128 != whole;
                 self.has_rounded_integer |= json.parse().is_ok_and(is_rounded);

@@ -23,8 +23,8 @@ use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
-const NEW_ROUNDING: &str = "A field with only integers so far is now a DOUBLE. The rows above were computed with exact decimals, \
-                            and those below may be rounded. To choose its type, cast the field to DECIMAL or DOUBLE.";
+const NEW_ROUNDING: &str = "A record has widened the type of a field, so the rows below may be rounded unlike those above. \
+                            To choose the type, cast the field to BIGINT, DECIMAL or DOUBLE.";
 
 struct FollowingQuery<'a> {
     session: &'a SqlSession,

@@ -125,7 +125,7 @@ impl ClusterTopics {
         let unchecked = &mut self.samples.borrow_mut().unchecked;
         unchecked.swap_remove(unchecked.iter().position(|it| it == topic)?);
         Some(format!(
-            "The query has read only a part of {topic}. A field without a fraction there counts as an integer, so / drops its remainder, its text has no point, and * 0.1 is not rounded. To choose its type, cast the field to BIGINT or DOUBLE."
+            "The query has read only a part of {topic}, and another record could make a field a DOUBLE. That would change the results of n / 2, n * 0.7 and n::text. To choose the type, cast the field to BIGINT, DECIMAL or DOUBLE."
         ))
     }
 

@@ -206,6 +206,26 @@ fn subquery_does_not_take_an_unsampled_field_from_the_query_around_it() {
 }
 
 #[test]
+fn number_that_samples_make_a_text_is_warned_of_unless_it_is_cast() {
+    let envelope = |of: &str, n: &str| {
+        format!(r#"{{"schema":{{"type":"struct","fields":[{{"field":"n","type":"{of}"}}]}},"payload":{{"n":{n}}}}}"#)
+    };
+    let plain = with_values([&br#"{"n":11,"id":1}"#[..], br#"{"n":"n/a","id":2}"#]);
+    let enveloped = with_values([envelope("int64", "11").as_bytes(), envelope("string", r#""n/a""#).as_bytes()]);
+
+    for (bench, select, warnings) in [
+        (&plain, "SELECT MAX(n) FROM t", 1),
+        (&plain, "SELECT id FROM t ORDER BY t.n", 1),
+        (&plain, "SELECT MAX(NULLIF(n::text, 'n/a')::double) FROM t", 0),
+        (&plain, "SELECT * FROM t", 0),
+        (&enveloped, "SELECT MAX(n) FROM t", 1),
+        (&enveloped, "SELECT * FROM t", 0),
+    ] {
+        assert_eq!(bench.with_samples(2, select).unwrap().warnings.len(), warnings, "{select}");
+    }
+}
+
+#[test]
 fn only_a_star_lacks_an_unsampled_field() {
     let bench = with_values([&br#"{"n":1}"#[..], br#"{"n":2,"rare":1}"#]);
 
