@@ -17,6 +17,9 @@ const FLAGS: [&str; 2] = ["-Ctarget-feature=+crt-static", "-Clink-arg=-Wl,--buil
 const HAS_LLD: bool = cfg!(target_arch = "x86_64");
 /// Folds equal functions, and keeps hot and cold functions in their own sections. GNU ld has neither option, but groups such functions too.
 const LLD_FLAGS: &[&str] = if HAS_LLD { &["-Clink-arg=-Wl,--icf=all,-z,keep-text-section-prefix"] } else { &[] };
+/// For the last step of the program with counters. Fat link-time optimization would need 18 GB there. rustc also keeps unused
+/// functions with counters, and some of those name symbols that a static glibc lacks.
+const COUNTING_LINK_FLAGS: &[&str] = &["-Clto=thin", "-Clink-arg=-Wl,--gc-sections"];
 
 /// A program in two files.
 pub(crate) struct Program {
@@ -31,7 +34,7 @@ pub(crate) fn program(root: &Path, options: &Options, dir: &Path) -> Result<Prog
     match &options.binary {
         Some(given) => split(given, dir),
         None if options.is_trained => split(&build_by_profile(root, &options.out, dir)?, dir),
-        None => split(&build(root, None)?, dir),
+        None => split(&build(root, None, &[])?, dir),
     }
 }
 
@@ -42,10 +45,10 @@ fn build_by_profile(root: &Path, out: &Path, work: &Path) -> Result<PathBuf, Str
         let training = ProgramTraining::prepare(root)?;
         eprintln!("There is no {}, so a program with counters is built and trained first.", profile.display());
         let counts = work.join("counts");
-        let counting = build(root, Some(format!("-Cprofile-generate={}", counts.display())))?;
+        let counting = build(root, Some(format!("-Cprofile-generate={}", counts.display())), COUNTING_LINK_FLAGS)?;
         training.measure(&counting, &counts, &profile)?;
     }
-    let built = build(root, Some(format!("-Cprofile-use={}", profile.display())))?;
+    let built = build(root, Some(format!("-Cprofile-use={}", profile.display())), &[])?;
     if HAS_LLD {
         check_hot_code(&built, &profile)?;
     }
@@ -72,7 +75,8 @@ pub(crate) fn target_folder(root: &Path) -> PathBuf {
     root.join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 
-fn build(root: &Path, profile_flag: Option<String>) -> Result<PathBuf, String> {
+/// `link_flags` are no part of Cargo's profile, because the names of all functions depend on that, and must fit the counts.
+fn build(root: &Path, profile_flag: Option<String>, link_flags: &[&str]) -> Result<PathBuf, String> {
     let target = target_folder(root);
     let home = env::var_os("CARGO_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cargo")));
     let home = home.ok_or("neither CARGO_HOME nor HOME is set")?;
@@ -88,17 +92,8 @@ fn build(root: &Path, profile_flag: Option<String>) -> Result<PathBuf, String> {
         FLAGS.iter().chain(LLD_FLAGS).map(|flag| (*flag).to_owned()).chain(profile_flag).collect();
     flags.extend(mapped("--remap-path-prefix"));
     let mut command = Command::new("cargo");
-    command.args([
-        "build",
-        "--locked",
-        "--package",
-        "ottla-cli",
-        FEATURES,
-        "--profile",
-        PROFILE,
-        "--target",
-        &triple(),
-    ]);
+    command.args(["rustc", "--locked", "--package=ottla-cli", "--bin=ottla", FEATURES]);
+    command.args(["--profile", PROFILE, "--target", &triple(), "--"]).args(link_flags);
     command.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f")).env("CFLAGS", mapped("-ffile-prefix-map").join(" "));
     // The allocator's C code has the day of its compilation in it.
     run(command.env("SOURCE_DATE_EPOCH", "0").env("CARGO_INCREMENTAL", "0").current_dir(root))?;
