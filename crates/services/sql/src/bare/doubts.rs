@@ -80,20 +80,24 @@ fn used_columns(source: &PlannedSource) -> impl Iterator<Item = &(String, SqlTyp
     })
 }
 
-/// Returns whether a column has a text where a type of record has a number, at any depth.
-fn has_number_as_text(column: &SqlType, own: &SqlType) -> bool {
-    match (column, own) {
-        (SqlType::Struct(all), SqlType::Struct(own)) => all
-            .iter()
-            .any(|(name, of)| own.iter().any(|(own_name, own)| own_name == name && has_number_as_text(of, own))),
-        (SqlType::Array(of), SqlType::Array(own)) => has_number_as_text(of, own),
-        _ => column.is_text() && own.is_number(),
+/// Returns a used field, at any depth, that is read as a text although a type of record has a number there.
+fn number_as_text<'a>(read: &SqlType, (name, own): &'a (String, SqlType), uses: &NameUses) -> Option<&'a str> {
+    let (mut read, mut own) = (read, own);
+    while let (SqlType::Array(items), SqlType::Array(own_items)) = (read, own) {
+        (read, own) = (items, own_items);
+    }
+    match (read, own) {
+        _ if !uses.has(name) => None,
+        (SqlType::Struct(all), SqlType::Struct(own)) => {
+            own.iter().find_map(|field| number_as_text(&all.iter().find(|it| it.0 == field.0)?.1, field, uses))
+        }
+        _ => (read.is_text() && own.is_number()).then_some(name),
     }
 }
 
-fn numbers_as_texts(column: &str) -> String {
+fn numbers_as_texts(field: &str) -> String {
     format!(
-        "The column {column} has numbers in some records and other values in others. It is read as a text, so 9 sorts after 11. To compare numbers, cast it, as in NULLIF(n::text, 'n/a')::double."
+        "Some records have numbers in {field} where others have other values, so they are read as texts, and 9 sorts after 11. To compare numbers, cast them, as in NULLIF(n::text, 'n/a')::double."
     )
 }
 
@@ -133,9 +137,9 @@ impl RecordDoubts {
         for known in used_columns(source) {
             let (name, of) = columns.iter().find(|(name, _)| *name == known.0).unwrap_or(known);
             is_wider |= *of != known.1;
-            if self.uses.found.contains(name) && fields.iter().any(|it| it.0 == *name && has_number_as_text(of, &it.1))
-            {
-                self.add(numbers_as_texts(name));
+            let own = fields.iter().find(|field| field.0 == *name).filter(|_| !self.uses.texts.is_empty());
+            if let Some(field) = own.and_then(|own| number_as_text(of, own, &self.uses)) {
+                self.add(numbers_as_texts(field));
             }
             if fields.iter().any(|field| field.0 == *name && with_fields_of(of, &field.1) != *of) {
                 self.add(format!("Some records have a schema that no sample has, with more in {name} than the column shows. To read it, declare the column with CREATE STREAM."));
@@ -163,7 +167,7 @@ impl RecordDoubts {
                     "Some records have another kind of JSON than the samples in the column {name}, which is read as {of}. ROWVAL->'{name}' keeps its type."
                 ));
             }
-            if surprises.has_mixed_number && !self.uses.mixed.is_empty() && self.uses.found.contains(name) {
+            if surprises.has_mixed_number && self.uses.has(name) && self.uses.texts.values().any(|is_mixed| *is_mixed) {
                 self.add(numbers_as_texts(name));
             }
             if surprises.has_rounded_integer {

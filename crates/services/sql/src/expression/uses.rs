@@ -5,7 +5,7 @@ use super::{Expression, Operator};
 use crate::formats::ANY_VALUE;
 use crate::syntax::tree::{Term, TermForm};
 use crate::types::SqlType;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The functions that write the numbers within their first argument into a text.
 const PRINTING: [&str; 4] = ["TO_JSON_STRING", "JSON_EMBED", "ARRAY_JOIN", "ARRAY_TO_STRING"];
@@ -28,17 +28,25 @@ pub(crate) struct NameUses {
     pub(crate) integer_uses: usize,
     /// How often it computes a decimal from such a number. A `DOUBLE` may round that result.
     pub(crate) decimal_uses: usize,
-    /// The spans of the fields that it names without a cast, and whose samples disagree on the kind of value.
-    pub(crate) mixed: BTreeSet<[usize; 2]>,
+    /// The spans of the texts that it reads from fields without a cast. Each has whether its samples were of several kinds.
+    pub(crate) texts: BTreeMap<[usize; 2], bool>,
 }
 
 impl NameUses {
+    /// Returns whether the statement names a column or a field, also by a `*`.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.found.contains(name) || self.starred.contains(name)
+    }
+
     /// Returns whether the result could be another one if some of these columns were of the type `DOUBLE`.
     pub(crate) fn needs_exact_numbers(&self, columns: &[(String, SqlType)]) -> bool {
-        let is_used = |name: &String| self.found.contains(name) || self.starred.contains(name);
         self.integer_uses + self.decimal_uses > 0
-            && columns.iter().any(|(name, of)| is_used(name) && exact_numbers(of) > 0)
+            && columns.iter().any(|(name, of)| self.has(name) && exact_numbers(of) > 0)
     }
+}
+
+fn place(term: &Term) -> [usize; 2] {
+    [term.span.start, term.span.end]
 }
 
 /// Counts the integers and the decimals within a type.
@@ -67,12 +75,12 @@ impl Binder<'_> {
 
     /// Notes what a bound term does with the types of samples. The operand of a concatenation has a cast around it.
     pub(super) fn note_term(&mut self, term: &Term, bound: &Expression) {
-        let place = |term: &Term| [term.span.start, term.span.end];
-        if matches!(term.form, TermForm::Cast(_) | TermForm::RoundingCast(_)) {
+        use TermForm::{Cast, Column, Dotted, Field, Member, RoundingCast, Subscript};
+        if matches!(term.form, Cast(_) | RoundingCast(_)) {
             self.casts.insert(place(term));
-            self.note(|uses| _ = uses.mixed.remove(&place(&term.operands[0])));
-        } else if matches!(term.form, TermForm::Column(_) | TermForm::Dotted(_)) && bound.of == ANY_VALUE {
-            self.note(|uses| _ = uses.mixed.insert(place(term)));
+            self.note(|uses| _ = uses.texts.remove(&place(&term.operands[0])));
+        } else if matches!(term.form, Column(_) | Dotted(_) | Field(_) | Member(false) | Subscript) {
+            self.note_field(term, bound);
         } else if bound.of.contains(|part| matches!(part, SqlType::Decimal { .. })) {
             // A term that only passes a decimal on rounds nothing.
             let is_computed = matches!(bound.operator, Operator::Arithmetic(_));
@@ -83,6 +91,11 @@ impl Binder<'_> {
         for printed in bound.operands.iter().chain([bound]).filter(is_printing).flat_map(|cast| &cast.operands) {
             self.note_integers(printed);
         }
+    }
+
+    /// Notes a term that reads a column or a field.
+    pub(crate) fn note_field(&self, term: &Term, bound: &Expression) {
+        self.note(|uses| uses.texts.extend(bound.of.is_text().then(|| (place(term), bound.of == ANY_VALUE))));
     }
 
     fn note_integers(&self, value: &Expression) {

@@ -211,6 +211,7 @@ fn number_that_samples_make_a_text_is_warned_of_unless_it_is_cast() {
         format!(r#"{{"schema":{{"type":"struct","fields":[{{"field":"n","type":"{of}"}}]}},"payload":{{"n":{n}}}}}"#)
     };
     let plain = with_values([&br#"{"n":11,"id":1}"#[..], br#"{"n":"n/a","id":2}"#]);
+    let nested = with_values([&br#"{"o":{"n":11,"id":1},"a":[9]}"#[..], br#"{"o":{"n":"n/a"},"a":["n/a"]}"#]);
     let enveloped = with_values([envelope("int64", "11").as_bytes(), envelope("string", r#""n/a""#).as_bytes()]);
 
     for (bench, select, warnings) in [
@@ -218,7 +219,16 @@ fn number_that_samples_make_a_text_is_warned_of_unless_it_is_cast() {
         (&plain, "SELECT id FROM t ORDER BY t.n", 1),
         (&plain, "SELECT MAX(NULLIF(n::text, 'n/a')::double) FROM t", 0),
         (&plain, "SELECT * FROM t", 0),
+        (&plain, "SELECT * FROM t ORDER BY n", 1),
+        (&plain, "SELECT * FROM t ORDER BY 1", 1),
+        (&plain, "SELECT * FROM t ORDER BY id", 0),
+        (&nested, "SELECT MAX(o->n) FROM t", 1),
+        (&nested, "SELECT MAX(o->'n') FROM t", 1),
+        (&nested, "SELECT MAX(a[1]) FROM t", 1),
+        (&nested, "SELECT MAX(o->id) FROM t", 0),
         (&enveloped, "SELECT MAX(n) FROM t", 1),
+        (&enveloped, "SELECT * FROM t ORDER BY n", 1),
+        (&enveloped, "SELECT MAX(NULLIF(n::text, 'n/a')::double) FROM t", 0),
         (&enveloped, "SELECT * FROM t", 0),
     ] {
         assert_eq!(bench.with_samples(2, select).unwrap().warnings.len(), warnings, "{select}");

@@ -63,6 +63,9 @@ impl ResultOrder {
         for term in ResultOrder::terms(select) {
             let known = output_position(term, &names, plain_names)?;
             let key = known.map_or_else(|| binder.bind(term), |at| Ok(outputs[at].value.clone()))?;
+            if known.is_some() {
+                binder.note_field(term, &key);
+            }
             if select.distinct.as_ref().is_some_and(Vec::is_empty) && outputs.iter().all(|output| output.value != key) {
                 return Err(term.span.error("with DISTINCT, each key of ORDER BY must be selected"));
             }
