@@ -1,4 +1,4 @@
-//! The loads of real clients. Apart from `java-busy`, `batches-busy` and `highest-rate`, they leave CPU idle on two cores, also beside Apache Kafka.
+//! The loads of real clients. Apart from `java-busy` and `highest-rate`, they leave CPU idle on two cores, also beside Apache Kafka.
 
 /// Keyed records at a steady rate, and groups of one member that read all of them.
 #[derive(Clone, Copy, Debug)]
