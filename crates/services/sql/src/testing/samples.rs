@@ -3,7 +3,7 @@
 use super::bench::TestBench;
 use super::queries::lines;
 use super::selects::CollectedRows;
-use crate::bare::TopicSurvey;
+use crate::bare::{ResultSink, ResumedResult, TopicSurvey};
 use crate::budget::QueryBudget;
 use crate::catalog::Relation;
 use crate::define::{Definer, SqlCatalog, TopicCatalog, TopicShape};
@@ -12,6 +12,7 @@ use crate::formats::{SchemaHeaders, Widening};
 use crate::plan::Purpose;
 use crate::stored::{QueryChains, TableHistories};
 use crate::syntax::tree::Identifier;
+use ottla_connector::Value;
 use ottla_schema::Format;
 use ottla_schema::client::Definition;
 use ottla_search::display::Mask;
@@ -319,4 +320,19 @@ fn integer_that_a_double_rounds_is_reported() {
 
     let warnings = bench.with_samples(1, "SELECT MAX(n) FROM t").unwrap().warnings;
     assert!(warnings[0].starts_with("The column n is a DOUBLE, which rounds"), "{warnings:?}");
+}
+
+#[test]
+fn second_run_that_changes_the_rows_ends_with_its_error_and_no_warning() {
+    for (repeated, warnings) in [("11", &["about the whole result"][..]), ("11.0", &[])] {
+        let mut out = CollectedRows::default();
+        let mut result = ResumedResult::new(&mut out);
+        _ = result.row(&[Value::String("11".into())]);
+        result.begin_anew();
+        _ = result.row(&[Value::String(repeated.into())]);
+        result.warn("about the whole result");
+
+        assert_eq!(result.check().is_ok(), repeated == "11");
+        assert_eq!(out.warnings, warnings);
+    }
 }
