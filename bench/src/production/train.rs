@@ -43,7 +43,7 @@ const QUERIES: &str = "
     SELECT id FROM placed WHERE id = 0 EMIT CHANGES LIMIT 1;
     SELECT shop, COUNT(*) AS n, SUM(cents) AS total FROM orders WHERE cents > 10 GROUP BY shop ORDER BY total DESC LIMIT 5";
 
-/// Runs the work. All servers stop cleanly, because a process writes its profile when it exits.
+/// Runs the work. It fails unless all servers stop cleanly, because a process writes its counts when it exits.
 pub(crate) fn run() -> Result<()> {
     let folder = crate::scratch_folder(None)?;
     let mut orders = String::new();
@@ -102,5 +102,6 @@ fn query(folder: &Path) -> Result<()> {
     let orders = std::fs::File::open(folder.join("orders")).doing("open the orders")?;
     output(ottla(folder, &format!("console-producer --bootstrap-server {brokers} --topic orders"))?.stdin(orders))?;
     output(ottla(folder, &format!("sql -b {brokers} --registry {registry} --connect {connect}"))?.arg(QUERIES))?;
-    server.wait().doing("wait for the temporary cluster").map(drop)
+    let status = server.wait().doing("wait for the temporary cluster")?;
+    status.success().then_some(()).ok_or_else(|| said(format_args!("the temporary cluster stopped with {status}")))
 }

@@ -208,18 +208,24 @@ impl Server {
         self.child.as_ref().map(Child::id).ok_or_else(|| Failure::Said("the server does not run".to_owned()))
     }
 
-    /// Stops cleanly with SIGTERM and waits for the end.
+    /// Stops cleanly with SIGTERM and waits for the end. Only Ottla's status counts, because a JVM reports the signal in its own.
     pub(crate) fn stop(&mut self) -> Result<()> {
         self.signal(Signal::TERM)?;
         let deadline = Instant::now() + STOPPED_WITHIN;
         let Some(child) = &mut self.child else { return Ok(()) };
-        while child.try_wait().doing("wait for the server")?.is_none() {
+        let status = loop {
+            if let Some(status) = child.try_wait().doing("wait for the server")? {
+                break status;
+            }
             if Instant::now() > deadline {
                 return Err(Failure::Said(format!("{} does not stop", self.kind.name())));
             }
             std::thread::sleep(Duration::from_millis(5));
-        }
+        };
         self.child = None;
+        if self.kind.is_ottla() && !status.success() {
+            return Err(Failure::Said(format!("{} stopped with {status}: {}", self.kind.name(), self.log_end())));
+        }
         Ok(())
     }
 

@@ -41,7 +41,9 @@ pub(crate) fn program(root: &Path, options: &Options, dir: &Path) -> Result<Prog
 /// No two trainings give the same profile, so one that `out` has for this commit is used.
 fn build_by_profile(root: &Path, out: &Path, work: &Path) -> Result<PathBuf, String> {
     let profile = out.join(format!("ottla-{}-{}.profdata", env::consts::ARCH, archive::epoch(root)?));
-    if !profile.exists() {
+    if profile.exists() {
+        eprintln!("The profile {} is used. Delete it to train the program again.", profile.display());
+    } else {
         let training = ProgramTraining::prepare(root)?;
         eprintln!("There is no {}, so a program with counters is built and trained first.", profile.display());
         let counts = work.join("counts");
