@@ -25,7 +25,7 @@ PYTHON_CLIENTS = {
 # Java programs that live for seconds need much less CPU with these options. In lanes that measure, `peer.use` replaces them.
 QUICK_START = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
 # Maven keeps the system's JDK in lanes that measure with another one, which lacks the system's certificates.
-SYSTEM_JDK = os.environ.get("JAVA_HOME") or str(pathlib.Path(shutil.which("java") or "/usr/bin/java").resolve().parent.parent)
+SYSTEM_JAVA = {"PATH": os.environ["PATH"], "JAVA_HOME": os.environ.get("JAVA_HOME", "")}
 # The heap of a main class, where it overrides that of the lane.
 HEAPS: dict[str, list[str]] = {}
 # All lanes share the compiled classes, whichever JDK has made them.
@@ -229,4 +229,4 @@ def _announce(text):
 
 def _install(command, cwd=None):
     maven = " ".join([*QUICK_START, os.environ.get("MAVEN_OPTS", "")])
-    processes.output(command, within_s=processes.BUILD_S, cwd=cwd, env=os.environ | {"MAVEN_OPTS": maven, "JAVA_HOME": SYSTEM_JDK})
+    processes.output(command, within_s=processes.BUILD_S, cwd=cwd, env=os.environ | SYSTEM_JAVA | {"MAVEN_OPTS": maven})
