@@ -98,11 +98,13 @@ def _kept(workers: int | None, load: str, seconds: float) -> LoadResult | None:
 
 def _write_latencies(loads: list[str], options: argparse.Namespace) -> None:
     """Writes the latencies of Kafka and of Ottla's last run in the format from which `ottla-bench plot` draws."""
-    servers = {"ottla": int(options.workers.split(",")[-1]), "kafka": None}
+    last_workers = int(options.workers.split(",")[-1])
+    servers = {"ottla": last_workers, "kafka": None}
     runs = [{"work": load, "server": server, "ack_p50": result.p50_ms["leader"], "ack_p99": result.p99_ms["leader"]}
             for load in loads for server, workers in servers.items() if (result := _kept(workers, load, options.seconds))]
     file = cache.folder() / "neighbours.json"
-    file.write_text(json.dumps({"load": "A small client writes to a node that also serves a heavy load", "runs": runs}))
+    title = f"A small client beside {options.seconds:g} s of a heavy load; Ottla has {last_workers} workers"
+    file.write_text(json.dumps({"load": title, "runs": runs}))
     print(f"     ottla-bench plot {file} draws the latencies", flush=True)
 
 
