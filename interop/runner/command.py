@@ -12,14 +12,13 @@ import tempfile
 import traceback
 
 from . import (answers, applications, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
-               figures, groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
-               quick, registry, registry_figures, repairs, rest, rules, s3_sink, security, share, sinks, sql, sql_figures, stored, stored_copies, stored_guarded,
+               groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
+               quick, registry, repairs, rest, rules, s3_sink, security, share, sinks, sql, sql_figures, stored, stored_copies, stored_guarded,
                streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed, zones)
 from . import stored_stamps, stored_views, view_figures, whole_path
 from .audit import run as run_audit
 from .audit import run_with_kafka as run_audit_with_kafka
 from .certificates import run as run_certificates
-from .console import figures as console_figures
 from .console import releases as console_releases
 from .console import run as run_console
 from .console import run_short as run_console_short
@@ -191,27 +190,21 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "connect": connect.run,
     "connect-short": connect.run_short,
     "connect-java": connect.run_java,
-    "connect-figures": connect.run_figures,
     "sql": sql.run,
     "sql-short": sql.run_short,
     "java-plugins": java_plugins.run,
     "java-plugins-short": java_plugins.run_short,
-    "java-figures": java_plugins.run_figures,
     "databases": databases.run,
     "databases-short": databases.run_short,
     "databases-debezium": databases.run_with_debezium,
-    "databases-figures": databases.run_figures,
     "sinks": sinks.run,
     "s3-sink": s3_sink.run,
     "s3-sink-figures": s3_sink.run_figures,
     "mqtt": mqtt.run,
-    "mqtt-figures": mqtt.run_figures,
     "mongodb": mongodb.run,
     "mongodb-short": mongodb.run_short,
-    "mongodb-figures": mongodb.run_figures,
     "console": run_console,
     "console-short": run_console_short,
-    "console-figures": console_figures.run,
     "console-kafka": console_releases.run,
     "console-scale": console_scale.run,
     "console-team": run_team,
@@ -225,10 +218,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "packages": packages.run,
     "temporary": temporary.run,
     "temporary-short": temporary.run_short,
-    "temporary-figures": temporary.run_figures,
     "promises": promises.run,
     "streams-groups": streams_groups.run,
-    "streams-groups-figures": streams_groups.run_figures,
     "streams-judge": lambda options, folder, tally: (
         streams_judge.run(folder / "scenarios", tally) and streams_random.run(options.rounds, folder / "random", tally)),
     "oracle": exchange.run,
@@ -239,11 +230,9 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "certificates": run_certificates,
     "kerberos": kerberos.run,
     "kerberos-short": kerberos.run_short,
-    "figures": lambda _options, folder, tally: figures.run(folder, tally),
     "registry": registry.run,
     "registry-short": _part(registry.run, "clients"),
     "stored": _stored_lane,
-    "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
     "quick": quick.run,
     "quick-short": quick.run_short,
     "rest": rest.run,
@@ -253,26 +242,20 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "select-figures": select_figures,
     "view-figures": view_figures.run,
     "round-figures": round_figures,
-    "share-figures": share.run_figures,
     "tier": tier.run,
     "tier-short": tier.run_short,
-    "tier-figures": tier.run_figures,
     "mirrors": mirrors.run,
     "mirrors-short": mirrors.run_short,
-    "mirror-figures": mirrors.run_figures,
     "backups": backups.run,
     "backups-short": backups.run_short,
-    "backup-figures": backups.run_figures,
     "backup-growth": backups.run_growth,
     "rules": rules.run,
     "rules-short": _part(rules.run, "schemas"),
-    "rules-figures": rules.run_figures,
     "monitoring": monitoring.run,
     "monitoring-short": _part(monitoring.run, "rules"),
     "image": image.run,
     "strimzi": strimzi.run,
     "image-short": image.run_short,
-    "image-figures": image.run_figures,
     "kill9": _kill9_lane,
     "tier-kills": tier_kills.run,
     "lake": lake.run,
@@ -325,7 +308,7 @@ def _parse(arguments):
     parser.add_argument("--minutes", type=float, default=4, help="of the lane drill, the time after which a seed begins no further event (default 4)")
     parser.add_argument("--seconds", type=float, default=12, help="of the lanes neighbours, distance-figures and view-figures, the time for which each load or latency is measured (default 12)")
     parser.add_argument("--workers", default="1,2,8,64", help="of the lane neighbours, Ottla's worker threads in each run (default 1,2,8,64)")
-    parser.add_argument("--megabytes", type=int, default=10_000, help="of the lane tier-figures, the size of the topic (default 10000)")
+    parser.add_argument("--megabytes", type=int, default=1000, help="of the lanes lake-figures and terminal-figures, the size of the load (default 1000)")
     parser.add_argument("--records", type=int, help="of the lanes select-figures, sql-figures and view-figures, the records of a topic (default 2000000); of neighbours, those that are searched (200000); "
                                                     "of distance-figures, those of a run (50000)")
     parser.add_argument("--peers", help="of the lane sql-figures, some of library,streams,flink (default all)")

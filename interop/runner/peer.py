@@ -13,7 +13,7 @@ FLAGS = ["-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHe
          "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true"]
 WORKER_HEAP = ["-Xms256m", "-Xmx2g"]
 HEAPS = {"kafka.Kafka": ["-Xms1g", "-Xmx1g"]} | {
-    f"org.apache.kafka.connect.{main}": WORKER_HEAP for main in ("cli.ConnectDistributed", "cli.ConnectStandalone", "mirror.MirrorMaker")}
+    f"org.apache.kafka.connect.{main}": WORKER_HEAP for main in ("cli.ConnectDistributed", "cli.ConnectStandalone")}
 # The cost of a cold JVM falls so slowly that shorter rounds would agree too early. `ottla-bench` has the same rule.
 ROUND_S = 20
 AGREEING = 3

@@ -3,7 +3,6 @@ import argparse
 import json
 import pathlib
 import signal
-import statistics
 import urllib.request
 from collections.abc import Callable
 from subprocess import PIPE
@@ -208,18 +207,3 @@ class Story:
         checkpoint = self.node.data / "cleaner-offset-checkpoint"
         lines = checkpoint.read_text().splitlines() if checkpoint.exists() else []
         return max((int(line.split()[2]) for line in lines if line.startswith("__consumer_offsets 0 ")), default=-1)
-
-
-def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """Prints the time until 20 × `--rounds` members with ten tasks each are stable, with each server's default settings. Heartbeat intervals decide it."""
-    members, runs = 20 * options.rounds, min(3, options.rounds)
-    for server in ("ottla", "kafka"):
-        node = Node(folder / server, {"offsets.topic.num.partitions": "1"})
-        node.start_new(server)
-        with node.running():
-            command = [*cache.java_program(SOURCES, "Crowd", "streams"), node.address, str(members), str(runs)]
-            lines = processes.output(command, within_s=600).splitlines()
-            new, running = (statistics.median(float(line.split()[column]) for line in lines) for column in (0, 1))
-            tally.ok(f"{server}: {members} members with {10 * members} tasks are stable after {new:.2f} s in a new group, and after "
-                     f"{running:.2f} s in a running one (median of {runs})")
-    return True

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from .. import processes
 from ..tally import Tally
-from . import apache, counts, figures, growth, lost, stored, tiered
+from . import apache, counts, growth, lost, stored, tiered
 
 PARTS: dict[str, Callable[[pathlib.Path, int], dict[str, Callable[[], None]]]] = {
     "rehearsal": lost.rehearsal,
@@ -27,11 +27,6 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `backups-short`."""
     return all(_tell(name, 0, folder, tally) for name in ("rehearsal", "tiered", "stored"))
-
-
-def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `backup-figures`."""
-    return bool(tally.check("a backup and a restore beside a mirror", functools.partial(figures.measure, folder, min(options.megabytes, 2000))))
 
 
 def run_growth(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:

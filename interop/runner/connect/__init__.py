@@ -7,7 +7,7 @@ from collections.abc import Callable
 from .. import processes
 from ..servers import Node
 from ..tally import Tally
-from . import calls, figures, kills, moves, refusals
+from . import calls, kills, moves, refusals
 
 BROKER = {
     "group.initial.rebalance.delay.ms": "0",
@@ -60,14 +60,6 @@ def run_java(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) ->
             functools.partial(moves.there_and_back, {"exactly.once.source.support": "enabled"}),
         "a killed Java worker finds its connectors and offsets again": kills.of_java_worker,
         "standalone workers share their offsets file": functools.partial(moves.standalone, ("kafka", "ottla", "kafka")),
-    })
-
-
-def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `connect-figures`. It prints measurements and judges none."""
-    return run_checks(options, folder, tally, {
-        "many connectors": functools.partial(figures.many_connectors, 200 * options.rounds),
-        "file to topic to file": functools.partial(figures.copies, 1_000_000 * options.rounds),
     })
 
 

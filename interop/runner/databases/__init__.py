@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 from ..connect import Checks, run_checks
 from ..tally import Tally
-from . import change_figures, change_options, connections, first_snapshot, kills, mysql, outbox, postgres, tables
+from . import change_options, connections, first_snapshot, kills, mysql, outbox, postgres, tables
 
 Parts = dict[str, Callable[[argparse.Namespace], Checks]]
 
@@ -28,11 +28,6 @@ WITH_DEBEZIUM: Parts = {
     "options": change_options.debezium_checks,
 }
 
-FIGURES: Parts = {
-    "tables": tables.figures,
-    "changes": change_figures.checks,
-}
-
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `databases`."""
@@ -48,11 +43,6 @@ def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -
 def run_with_debezium(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `databases-debezium`: what needs Java's worker."""
     return run_checks(options, folder, tally, _checks(WITH_DEBEZIUM, options))
-
-
-def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `databases-figures`. It prints measurements and judges none."""
-    return run_checks(options, folder, tally, _checks(FIGURES, options))
 
 
 def _checks(parts: Parts, options: argparse.Namespace) -> Checks:

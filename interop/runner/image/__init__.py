@@ -6,7 +6,7 @@ import pathlib
 from collections.abc import Callable, Iterator
 
 from ..tally import Tally
-from . import archive, chart, compose, figures, java, life, modules, parts
+from . import archive, chart, compose, java, life, modules, parts
 from .archive import Image
 
 Check = tuple[str, Callable[[Image, pathlib.Path], None]]
@@ -21,12 +21,6 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """Runs the checks that need one node and little CPU."""
     return _run(itertools.chain(life.CHECKS, modules.checks(), chart.SHORT_CHECKS), folder, tally)
-
-
-def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """Prints the size of the image and the time to the first record, of 4 × `--rounds` starts."""
-    name = "the time to the first acknowledged record is measured"
-    return _run(iter([(name, lambda image, place: figures.measure(image, place, 4 * options.rounds))]), folder, tally)
 
 
 def _run(checks: Iterator[Check], folder: pathlib.Path, tally: Tally) -> bool:

@@ -53,22 +53,20 @@ class Container:
         self._environment |= {"HOSTNAME": spec.name.split(".")[0], "HOME": "/home/appuser"} | spec.environment
         self._make_root()
 
-    def start(self, gate: int | None = None) -> None:
-        """Starts the command. With `gate`, it begins when that descriptor can be read."""
+    def start(self) -> None:
+        """Starts the command."""
         reader, writer = os.pipe()
         words = [*self.network.entered(), tool("bubblewrap=0.11", "bwrap"), *self._sandbox(), "--info-fd", str(writer)]
-        words += [] if gate is None else ["--block-fd", str(gate)]
         with self._out.open("wb") as out, self._err.open("wb") as err:
             self._process = Process(
                 [*words, "--", *(self.spec.command or self.image.config["Cmd"])], env=self._environment,
-                stdout=out, stderr=err, pass_fds=[writer] + ([] if gate is None else [gate]))
+                stdout=out, stderr=err, pass_fds=[writer])
         os.close(writer)
         with os.fdopen(reader) as info:
             text = info.read()
         assert text, f"bubblewrap has not started: {self.errors()}"
         self._pid = json.loads(text)["child-pid"]
-        if gate is None:
-            until("the command to begin", lambda: not self.is_running() or self.first_process() != "bwrap", pause_s=0.005)
+        until("the command to begin", lambda: not self.is_running() or self.first_process() != "bwrap", pause_s=0.005)
 
     def is_running(self) -> bool:
         return self._process is not None and self._process.poll() is None
@@ -79,10 +77,6 @@ class Container:
             return pathlib.Path(f"/proc/{self._pid}/comm").read_text().strip()
         except OSError:
             return ""
-
-    def resident_bytes(self) -> int:
-        """Returns the memory of the process with the id 1."""
-        return int(pathlib.Path(f"/proc/{self._pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
     def execute(self, *command: str, text: str = "") -> subprocess.CompletedProcess[str]:
         """Runs a command in the container, as `docker exec` does, with `text` as its input."""

@@ -6,7 +6,7 @@ import pathlib
 from ..connect import Checks, run_checks
 from ..servers import Node
 from ..tally import Tally
-from . import basics, equal, failures, figures, originals, probe
+from . import basics, equal, failures, originals, probe
 from .site import JavaWorker
 
 
@@ -33,11 +33,6 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         "original: Iceberg's sink commits to a table": originals.iceberg,
         "original: MirrorMaker copies a topic": originals.mirror,
     })
-
-
-def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `java-figures`. It prints measurements and judges none."""
-    return run_checks(options, folder, tally, {"CPU per record": functools.partial(figures.compare, 100_000 * options.rounds)})
 
 
 def _basics(turns: int) -> Checks:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from .. import processes
 from ..tally import Tally
-from . import belongings, failback, figures, interrupts, restarts, sources, stories
+from . import belongings, failback, interrupts, restarts, sources, stories
 
 # A story gets its folder and the number of rounds. It returns its checks in their order.
 Checks = dict[str, Callable[[], None]]
@@ -39,11 +39,6 @@ def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) 
     """The lane `mirrors-short`."""
     parts: dict[str, Story] = {"short": stories.from_one_kafka, "schemas": sources.short_story, "recovery": failback.short_story}
     return all(_tell(name, story, 0, folder / name, tally) for name, story in parts.items())
-
-
-def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `mirror-figures`."""
-    return bool(tally.check("mirrors beside MirrorMaker", functools.partial(figures.measure, folder, min(options.megabytes, 1000))))
 
 
 def _tell(part: str, story: Story, rounds: int, folder: pathlib.Path, tally: Tally) -> bool:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from ..connect import run_checks
 from ..servers import Node
 from ..tally import Tally
-from . import beside, faults, figures, gaps, kills, logins, shards
+from . import beside, faults, gaps, kills, logins, shards
 from .mongod import Mongod
 from .rig import Rig
 
@@ -49,11 +49,6 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `mongodb-short`."""
     return run_with_server(options, folder, tally, SHORT)
-
-
-def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `mongodb-figures`. It prints measurements and judges none."""
-    return run_with_server(options, folder, tally, {"CPU and memory beside the original": functools.partial(figures.check, options.rounds)})
 
 
 def run_with_server(options: argparse.Namespace, folder: pathlib.Path, tally: Tally, checks: Checks) -> bool:

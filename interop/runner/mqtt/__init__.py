@@ -5,7 +5,7 @@ import pathlib
 
 from ..connect import run_checks
 from ..tally import Tally
-from . import figures, kills, sessions
+from . import kills, sessions
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
@@ -20,8 +20,3 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         f"fallback to 3.1.1: {few} kills lose no message": functools.partial(kills.check, kills.Trial("old", 1, few, is_old=True)),
         f"QoS 1: {options.rounds} kills lose no message": functools.partial(kills.check, kills.Trial("once", 1, options.rounds)),
     })
-
-
-def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `mqtt-figures`."""
-    return run_checks(options, folder, tally, {f"{figures.GOAL:,} messages per second with QoS 1": figures.check})

@@ -1,6 +1,5 @@
 """The lanes of `ottla --temporary`: its promises, the packages for Python and Node, and the examples of the page on testing."""
 import argparse
-import concurrent.futures
 import functools
 import json
 import os
@@ -8,9 +7,7 @@ import pathlib
 import shutil
 import signal
 import socket
-import statistics
 import sys
-import time
 import urllib.request
 from collections.abc import Callable
 from subprocess import PIPE
@@ -57,11 +54,6 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """Runs the checks that need only the program."""
     return _run(OF_PROGRAM, folder, tally)
-
-
-def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """Prints the times of 4 × `--rounds` starts in a row, and of twenty at once."""
-    return _run({"twenty clusters serve at once": functools.partial(_measure, rounds=4 * options.rounds)}, folder, tally)
 
 
 def _run(checks: Checks, folder: pathlib.Path, tally: Tally) -> bool:
@@ -190,27 +182,6 @@ def _example(source: str, command: str, expected: str, folder: pathlib.Path) -> 
     variables = {"PATH": f"{os.path.dirname(ottla_binary())}:{os.environ['PATH']}", "JAVA_TOOL_OPTIONS": " ".join(cache.QUICK_START)}
     printed = processes.output(command.split(), cwd=project, env=_environment(folder) | variables, within_s=processes.BUILD_S)
     assert expected in printed and not _leftovers(folder), printed
-
-
-def _measure(folder: pathlib.Path, rounds: int) -> None:
-    for nodes in (1, 3):
-        times = []
-        for _ in range(rounds):
-            began = time.monotonic()
-            cluster = Temporary(folder, f"--nodes={nodes}")
-            serving = time.monotonic()
-            cluster.close()
-            times.append((serving - began, time.monotonic() - serving))
-        start_s, end_s = (statistics.median(column) for column in zip(*times, strict=True))
-        print(f"     --nodes {nodes}: serves after {start_s:.3f} s (slowest {max(times)[0]:.3f} s), ends in {end_s:.3f} s")
-    began = time.monotonic()
-    with concurrent.futures.ThreadPoolExecutor(20) as pool:
-        clusters = list(pool.map(Temporary, [folder] * 20))
-    print(f"     twenty serve after {time.monotonic() - began:.3f} s, each in {processes.memory_mib(clusters[0].process.pid):.0f} MiB")
-    for cluster in clusters:
-        cluster.tool("console-producer --topic a", "one\n")
-        assert cluster.tool("get-offsets --topic a") == "a:0:1\n"
-        cluster.close()
 
 
 OF_PROGRAM: Checks = {

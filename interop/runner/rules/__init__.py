@@ -4,9 +4,6 @@ import pathlib
 
 from ..tally import Tally
 from . import apache, clients, schemas
-from .figures import run as run_figures
-
-__all__ = ["run", "run_figures"]
 
 PARTS = {"schemas": schemas.run, "clients": clients.run, "kafka": apache.run}
 

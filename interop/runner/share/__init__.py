@@ -7,11 +7,10 @@ from ..nodes import Cluster
 from ..servers import Node
 from ..tally import Tally
 from . import kills, operator, tools, turns
-from .figures import run as run_figures
 from .members import LANES
 from .queue import ALONE, SETTINGS
 
-__all__ = ["run", "run_figures", "turns"]
+__all__ = ["run", "turns"]
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:

@@ -33,8 +33,7 @@ class Delivery(NamedTuple):
 class Member:
     """A process that is a member, and what it has printed."""
 
-    def __init__(self, client: str, queue: Queue, pattern: str = "accept", work_ms: int = 0, group: str | None = None) -> None:
-        self.group = group or queue.name
+    def __init__(self, client: str, queue: Queue, pattern: str = "accept", work_ms: int = 0) -> None:
         self.client = client
         self.pattern = pattern.split(",")
         self.work_ms = 0 if client == "rust" else work_ms
@@ -51,13 +50,13 @@ class Member:
     def _command(self, queue: Queue, pattern: str) -> list[str]:
         if self.client == "rust":
             return [ottla_binary(), "verifiable-share-consumer", "--bootstrap-server", queue.address, "--topic", queue.name, "--group-id",
-                    self.group, "--verbose", "--acknowledgement-mode", "sync", "--ack-pattern", pattern.replace("retry", "accept")]
+                    queue.name, "--verbose", "--acknowledgement-mode", "sync", "--ack-pattern", pattern.replace("retry", "accept")]
         programs = {
             "java": lambda: cache.java_program(LANES / "java", "Member"),
             "go": lambda: cache.go_program(LANES / "go"),
             "librdkafka": lambda: cache.python_program("librdkafka", LANES / "librdkafka" / "member.py"),
         }
-        return [*programs[self.client](), queue.address, self.group, queue.name, pattern, str(self.work_ms)]
+        return [*programs[self.client](), queue.address, queue.name, queue.name, pattern, str(self.work_ms)]
 
     def _hear(self, lines: Iterable[str]) -> None:
         # A line without its end was cut off by a kill.

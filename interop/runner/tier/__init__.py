@@ -4,9 +4,6 @@ import pathlib
 
 from ..tally import Tally
 from . import clouds, copies, guards, judge, restore, s3, stores, watch
-from .figures import run as run_figures
-
-__all__ = ["run", "run_figures", "run_short"]
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:

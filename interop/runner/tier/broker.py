@@ -37,19 +37,18 @@ _FILLING = random.Random(1).randbytes(2 * RECORD_BYTES)
 class Broker(Node):
     """A node that is formatted and runs."""
 
-    def __init__(self, folder: pathlib.Path, settings: dict[str, str], server: str = "ottla", prefix: tuple[str, ...] = ()) -> None:
+    def __init__(self, folder: pathlib.Path, settings: dict[str, str], prefix: tuple[str, ...] = ()) -> None:
         # A broker of another lane may have the port of the metrics, which would cause a warning.
         self.settings = SETTINGS | {"ottla.http.listener": ""} | settings
         super().__init__(folder, self.settings)
-        self.server = server
         self.prefix: Any = prefix
-        self.start_new(server)
+        self.start_new("ottla")
 
     def restart(self, changes: dict[str, str] | None = None) -> None:
         """Starts the node again, without any download in memory. The changes last until the next restart."""
         self.stop()
         self.configure(self.settings | (changes or {}))
-        self.start(self.server)
+        self.start("ottla")
 
     def problems(self) -> list[str]:
         """Returns the warnings and errors of its log."""

@@ -10,7 +10,6 @@ from collections.abc import Iterator
 
 from ..servers import free_ports
 
-PIECE_BYTES = 256 << 10
 SLOW_DOWN = b"<Error><Code>SlowDown</Code><Message>Please reduce your request rate.</Message></Error>"
 
 
@@ -23,8 +22,6 @@ class Faults:
     # The store carries the request out. The response is cut off in its body, or before its head if it has no body.
     lost: float = 0
     delay_s: float = 0
-    # Of each connection; 0 is no limit.
-    bytes_per_second: int = 0
 
 
 class Proxy(http.server.ThreadingHTTPServer):
@@ -39,7 +36,6 @@ class Proxy(http.server.ThreadingHTTPServer):
         self.faults = Faults()
         self.chance = random.Random(1)
         self.hits = 0
-        self.requests = 0
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     @contextlib.contextmanager
@@ -73,7 +69,6 @@ class _Exchange(http.server.BaseHTTPRequestHandler):
     def _pass(self) -> None:
         proxy, faults = self.server, self.server.faults
         is_dropped, is_busy, is_lost = (proxy.chance.random() < share for share in (faults.dropped, faults.busy, faults.lost))
-        proxy.requests += 1
         proxy.hits += is_dropped or is_busy or is_lost or faults.delay_s > 0
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         self.close_connection = is_dropped or is_lost
@@ -94,12 +89,7 @@ class _Exchange(http.server.BaseHTTPRequestHandler):
         for name, value in ({"content-length": str(len(body))} | passed).items():
             self.send_header(name, value)
         self.end_headers()
-        sent = memoryview(b"" if self.command == "HEAD" else body)[:cut]
-        rate, began = self.server.faults.bytes_per_second, time.monotonic()
-        for at in range(0, len(sent), PIECE_BYTES):
-            piece = sent[at:at + PIECE_BYTES]
-            if rate:
-                time.sleep(max(0, began + (at + len(piece)) / rate - time.monotonic()))
-            self.wfile.write(piece)
+        if sent := memoryview(b"" if self.command == "HEAD" else body)[:cut]:
+            self.wfile.write(sent)
 
     do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = _pass

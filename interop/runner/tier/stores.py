@@ -24,18 +24,17 @@ class Store:
     name = ""
     host = "127.0.0.1"
 
-    def __init__(self, folder: pathlib.Path, prefix: tuple[str, ...] = ()) -> None:
+    def __init__(self, folder: pathlib.Path) -> None:
         self.folder = folder
         (folder / "data").mkdir(parents=True)
         [self.port] = free_ports(1)
         self.url = f"http://{self.host}:{self.port}"
-        self.prefix = prefix
         self.start()
 
     def start(self) -> None:
         command, variables = self._command()
         environment = {"PATH": os.environ["PATH"], "HOME": str(self.folder)} | variables
-        self.process = Process([*self.prefix, *command], self.folder / "server.log", cwd=self.folder, env=environment)
+        self.process = Process(command, self.folder / "server.log", cwd=self.folder, env=environment)
         self.process.until(f"{self.name} takes objects", self._is_ready, pause_s=0.2)
 
     def _command(self) -> tuple[list[str], dict[str, str]]:
@@ -138,9 +137,9 @@ class Seaweed(Store):
 
     name = "SeaweedFS"
 
-    def __init__(self, folder: pathlib.Path, prefix: tuple[str, ...] = (), *, has_catalog: bool = False) -> None:
+    def __init__(self, folder: pathlib.Path, *, has_catalog: bool = False) -> None:
         self.catalog_port = free_ports(1)[0] if has_catalog else 0
-        super().__init__(folder, prefix)
+        super().__init__(folder)
 
     def _command(self) -> tuple[list[str], dict[str, str]]:
         program = cache.conda_package("seaweedfs=4.18") / "bin" / "weed"

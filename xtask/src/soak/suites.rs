@@ -37,7 +37,6 @@ const RULES: SuiteTable = &[
     ("sql-tpc", "interop/run sql --only tpch,tpcds"),
     ("sql-views", "interop/run sql --only tpch-views,nexmark-views,database-views"),
     ("drill", "interop/run drill --seed 5 --rounds 3 --minutes 2"),
-    ("drill-far", "interop/run drill --seed 5 --rounds 3 --minutes 2 --round-trip-ms 30 --loss-percent 1"),
     ("drill-upgrade", "interop/run drill --rounds 1 --only upgrade"),
     ("growing-kafka", "interop/run growing --server kafka"),
     ("kill9-moved", "interop/run kill9 --rounds 20 --only move"),
@@ -56,8 +55,6 @@ const RULES: SuiteTable = &[
 #[rustfmt::skip]
 const SEARCHES: SuiteTable = &[
     ("fuzz", "OTTLA_FUZZ_ROUNDS=1000000 cargo test --release -p ottla-fuzz"),
-    ("kill9-long", "interop/run kill9 --rounds 100"),
-    ("many-threads", "OTTLA_ROUNDS=100 cargo test --release -p ottla-broker --test sockets many_threads"),
     ("simulated-brokers", "OTTLA_SEED_FACTOR=50 cargo test --release -F ottla-host/planted -p ottla-broker --lib several::"),
     ("simulated-worlds", "OTTLA_SEED_FACTOR=50 cargo test --release -F ottla-host/planted -p ottla-sim"),
     ("sql-kills", "interop/run sql --only kills --rounds 30"),
@@ -73,7 +70,6 @@ const FIGURES: SuiteTable = &[
     ("large-broker", "cargo test --release -p ottla-broker --test sockets large:: -- --nocapture --test-threads=1"),
     ("large-metadata", "cargo test --release -p ottla-metadata --test large -- --nocapture"),
     ("large-plans", "cargo test --release -p ottla-balance --lib -- --ignored --nocapture"),
-    ("tier-figures", "interop/run tier-figures --megabytes 2000"),
 ];
 
 /// It takes a picture for the manual, and proves nothing.

@@ -117,7 +117,7 @@ fn each_lane_is_a_suite_and_judges_from_outside_come_first() {
     assert_eq!(suites[0].name, "java");
     assert_eq!(commands("a-new-lane"), ["interop/run a-new-lane"]);
     assert_eq!(commands("kill9"), ["interop/run kill9"]);
-    assert_eq!(commands("kill9-long"), ["interop/run kill9 --rounds 100"]);
+    assert_eq!(commands("kill9-moved"), ["interop/run kill9 --rounds 20 --only move"]);
     assert!(commands("sql-short").is_empty());
     assert_eq!(commands("drill").len(), 1);
 }

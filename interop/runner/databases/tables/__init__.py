@@ -25,8 +25,3 @@ def checks(options: argparse.Namespace) -> Checks:
         found[name] = functools.partial(chance.check, source, target, options.rounds)
     found["keys and generated columns that the log lacks"] = copies.unlogged_columns
     return found
-
-
-def figures(options: argparse.Namespace) -> Checks:
-    return {f"table to topic to table in {kind.SCHEME}": functools.partial(copies.figures, kind, 200_000 * options.rounds)
-            for kind in (Postgres, MySql)}

@@ -6,10 +6,9 @@ import time
 from collections.abc import Iterator
 
 from ...connect.worker import Settings, Worker
-from ...processes import cpu_s, memory_mib
 from ...servers import Node
 from ...waiting import until
-from ..servers import Database, MySql, Postgres
+from ..servers import Database, Postgres
 from .bench import CHANGES_SINK, QUICK_RESTARTS, WORKER, Bench, login
 
 ROWS_PER_KILL = 1000
@@ -159,32 +158,3 @@ def _changing(source: Database, rows: int) -> Iterator[None]:
     finally:
         ended.set()
         writer.join()
-
-
-def figures(kind: type[Database], rows: int, node: Node) -> None:
-    """The query source copies narrow rows to a topic, and then the sink upserts them into a second table."""
-    with kind(node.directory) as database, Worker(node, f"figures-{database.port}", WORKER) as worker:
-        numbers = f"generate_series(1, {rows}) numbers(n)"
-        if isinstance(database, MySql):
-            database.sql(f"set cte_max_recursion_depth = {rows}")
-            numbers = f"(with recursive r(n) as (select 1 union all select n + 1 from r where n < {rows}) select n from r) numbers"
-        database.sql("create table narrow (id bigint primary key, name varchar(20), amount int)")
-        database.sql(f"insert into narrow select n, concat('name ', n), mod(n, 1000) from {numbers}")
-        worker.start()
-        bench = Bench(node, database, worker)
-        with _measured(worker, "query source", rows):
-            bench.source("narrow", {"mode": "incrementing", "incrementing.column.name": "id", "poll.interval.ms": "5000"})
-            until("all rows are read", lambda: f"'incrementing': {rows}" in str(bench.call("GET", "narrow", "/offsets")), pause_s=0.2)
-        with _measured(worker, "table sink", rows):
-            bench.sink("copy_of", {"topics": f"{bench.prefix}narrow", "insert.mode": "upsert", "pk.mode": "record_value", "pk.fields": "id",
-                                   "auto.create": "true"})
-            bench.wait_for_rows("select max(id) from copy_of", [(rows,)])
-
-
-@contextlib.contextmanager
-def _measured(worker: Worker, what: str, rows: int) -> Iterator[None]:
-    pid = worker.running().pid
-    began, before = time.monotonic(), cpu_s(pid)
-    yield
-    print(f"     {what}: {rows} rows in {time.monotonic() - began:.1f} s, {rows / max(cpu_s(pid) - before, 0.01):.0f} per CPU second; "
-          f"peak memory {memory_mib(pid):.0f} MB", flush=True)
