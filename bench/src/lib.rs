@@ -36,7 +36,7 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// The CPU, start and memory of the README: three nodes under fifteen loads of real clients, and the starts.
+    /// The README's figures for CPU, start and memory: three nodes under fifteen loads of real clients, and the starts.
     Headline(production::defaults::HeadlineOptions),
     /// Runs the work whose profile decides the layout of the packaged program.
     Train,

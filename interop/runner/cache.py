@@ -24,7 +24,7 @@ PYTHON_CLIENTS = {
 
 # Java programs that live for seconds need much less CPU with these options. In lanes that measure, `peer.use` replaces them.
 QUICK_START = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
-# Maven keeps the system's JDK in lanes that measure with another one, which lacks the system's certificates.
+# Maven and javac use the system's JDK, because the JDK of the lanes that measure lacks the system's certificates.
 SYSTEM_JAVA = {"PATH": os.environ["PATH"], "JAVA_HOME": os.environ.get("JAVA_HOME", "")}
 # The heap of a main class, where it overrides that of the lane.
 HEAPS: dict[str, list[str]] = {}

@@ -308,7 +308,7 @@ def _parse(arguments):
     parser.add_argument("--minutes", type=float, default=4, help="of the lane drill, the time after which a seed begins no further event (default 4)")
     parser.add_argument("--seconds", type=float, default=12, help="of the lanes neighbours, distance-figures and view-figures, the time for which each load or latency is measured (default 12)")
     parser.add_argument("--workers", default="1,2,8,64", help="of the lane neighbours, Ottla's worker threads in each run (default 1,2,8,64)")
-    parser.add_argument("--megabytes", type=int, default=1000, help="of the lanes lake-figures and terminal-figures, the size of the load (default 1000)")
+    parser.add_argument("--megabytes", type=int, default=1000, help="of the lanes lake-figures and terminal-figures, the size of the load, at most 220 and 1000 (default 1000)")
     parser.add_argument("--records", type=int, help="of the lanes select-figures, sql-figures and view-figures, the records of a topic (default 2000000); of neighbours, those that are searched (200000); "
                                                     "of distance-figures, those of a run (50000)")
     parser.add_argument("--peers", help="of the lane sql-figures, some of library,streams,flink (default all)")

@@ -53,7 +53,7 @@ struct RealClients<'a> {
     program: &'a RefCell<LineProgram>,
 }
 
-/// Prints all figures of the README.
+/// Prints the README's figures for CPU, start and memory.
 pub(crate) fn headline(HeadlineOptions { megabytes, stage }: HeadlineOptions) -> Result<()> {
     let options = Options { rows: loads::HEADLINE.into(), megabytes, stage: stage.without_floor() };
     let starts = options.stage.of_starts()?;

@@ -10,7 +10,7 @@ use crate::failure::{Doing, Result};
 
 pub(crate) struct BusySample {
     at: Instant,
-    /// It includes the threads that have ended.
+    /// The CPU time of the processes, including threads that have ended.
     processes: Times,
     /// The nanoseconds of each compiler thread of a JVM. They are left out, because they rest in a server that has run for long.
     compilers: BTreeMap<PathBuf, f64>,

@@ -208,7 +208,7 @@ impl Server {
         self.child.as_ref().map(Child::id).ok_or_else(|| Failure::Said("the server does not run".to_owned()))
     }
 
-    /// Stops cleanly with SIGTERM and waits for the end. Only Ottla's status counts, because a JVM reports the signal in its own.
+    /// Stops cleanly with SIGTERM and waits for the end. Only Ottla's exit status is checked, because a JVM then exits with 143.
     pub(crate) fn stop(&mut self) -> Result<()> {
         self.signal(Signal::TERM)?;
         let deadline = Instant::now() + STOPPED_WITHIN;
