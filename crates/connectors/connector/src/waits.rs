@@ -2,6 +2,7 @@
 
 use ottla_host::{BoxFuture, Host};
 use parking_lot::Mutex;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -21,6 +22,10 @@ pub struct Waits {
     /// Lock order: a leaf.
     skips: Arc<Mutex<SkipNotes>>,
 }
+
+// A panic cannot leave the notes half changed, because each change under their lock is one assignment.
+impl UnwindSafe for Waits {}
+impl RefUnwindSafe for Waits {}
 
 /// Whether records move while a reason is shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -146,6 +151,18 @@ mod tests {
         let work = Box::pin(async { heard.wait_for(|times| times.len() == 3).await.unwrap().clone() });
         let announce = |waited: Duration| sender.send_modify(|times| times.push(waited.as_millis()));
         assert_eq!(announced_after(&host, Duration::from_millis(1), work, announce).await, [1, 5, 9]);
+    }
+
+    #[test]
+    fn wait_ends_with_a_panic_that_is_caught() {
+        let waits = Waits::default();
+        let wait = waits.begin(Impact::Blocks, "a lock".into());
+        let failing = || {
+            let _held = wait;
+            panic!("{:?}", waits.text());
+        };
+        assert!(std::panic::catch_unwind(failing).is_err());
+        assert_eq!(waits.text(), None);
     }
 
     #[test]
