@@ -297,6 +297,7 @@ fn encoded_part(
         layout.encoding.schema_id = Some(latest.map_or_else(registered, Ok).map_err(|why| why.to_string())?);
         // The record has the fields of its schema, which may be other ones than the declared columns.
         layout.infer(&relation.topic, part, schemas).map_err(|why| why.to_string())?;
+        layout.make_declarable();
     }
     let writer = PartWriter::new((&relation.topic, part), &layout, schemas).map_err(|why| why.to_string())?;
     columns_of(&layout, json)?.map_or(Ok(None), |values| writer.write(&values).map_err(|why| why.to_string()))
