@@ -13,6 +13,7 @@ mod server;
 mod stream;
 mod streamed;
 mod target;
+mod throttle;
 
 pub use endpoint::{EndpointError, HttpEndpoint, HttpError};
 pub use hyper::http::Extensions;

@@ -1,10 +1,12 @@
 //! Requests to whichever node of a service is available.
 
 use super::endpoint::Repetition;
-use super::{EndpointError, HttpEndpoint, HttpError, Request, Response};
+use super::throttle::{RateLimit, ThrottledCall, retry_after};
+use super::{EndpointError, HttpEndpoint, HttpError, Request, Response, StatusCode};
 use crate::tls::Lookup;
 use hyper::header::{AUTHORIZATION, HeaderValue};
 use ottla_host::Host;
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -14,6 +16,8 @@ pub struct Nodes {
     all: Vec<Node>,
     /// The node that is tried first. It follows the last one without a response, so a frozen node delays only one request.
     first: AtomicUsize,
+    /// Lock order: a leaf.
+    limit: Mutex<RateLimit>,
 }
 
 struct Node {
@@ -40,6 +44,26 @@ pub enum NodesError {
     /// A node may have carried out a request that must not be repeated.
     #[error("{0}")]
     Unanswered(String),
+    /// The service has refused the request with status 429 for as long as the call could wait.
+    #[error("{0}")]
+    Throttled(String),
+}
+
+/// How one pass over the nodes has ended without a result.
+enum PassFailure {
+    Final(NodesError),
+    /// A node has responded with status 429, so it has not carried out the request.
+    Throttled {
+        reason: String,
+        demanded: Duration,
+    },
+}
+
+impl Failover {
+    fn timeout(self) -> Duration {
+        let (Failover::Always(timeout) | Failover::IfUnsent(timeout)) = self;
+        timeout
+    }
 }
 
 impl Nodes {
@@ -60,6 +84,7 @@ impl Nodes {
     }
 
     /// Returns what `read` makes of the first usable response and its node's URL. An error of `read` tries the next node.
+    /// After status 429, the call waits and sends the request again.
     ///
     /// # Errors
     /// There is no usable response.
@@ -70,8 +95,45 @@ impl Nodes {
         failover: Failover,
         read: impl Fn(&str, &Response) -> Result<T, String>,
     ) -> Result<T, NodesError> {
-        let (Failover::Always(timeout) | Failover::IfUnsent(timeout)) = failover;
+        let mut call = ThrottledCall::new(host.clock.monotonic(), failover.timeout());
+        let mut pause = call.first_pause(&self.limit.lock());
+        loop {
+            if !pause.is_zero() {
+                host.sleep(pause).await;
+            }
+            let (reason, demanded) = match self.call_each(host, request, failover, &read).await {
+                Ok(found) => {
+                    self.limit.lock().note_served(host.clock.monotonic());
+                    return Ok(found);
+                }
+                Err(PassFailure::Final(error)) => return Err(error),
+                Err(PassFailure::Throttled { reason, demanded }) => (reason, demanded),
+            };
+            let now = host.clock.monotonic();
+            let limit = &mut *self.limit.lock();
+            if !limit.is_reached(now) {
+                tracing::info!("requests wait for a rate limit: {reason}");
+            }
+            pause = call.next_pause(limit, now, demanded, &*host.chance).ok_or(NodesError::Throttled(reason))?;
+        }
+    }
+
+    /// Returns whether calls wait because the service limits the rate of requests.
+    #[must_use]
+    pub fn is_throttled(&self, host: &Host) -> bool {
+        self.limit.lock().is_reached(host.clock.monotonic())
+    }
+
+    async fn call_each<T>(
+        &self,
+        host: &Host,
+        request: &Request,
+        failover: Failover,
+        read: &impl Fn(&str, &Response) -> Result<T, String>,
+    ) -> Result<T, PassFailure> {
+        let timeout = failover.timeout();
         let mut reasons = Vec::new();
+        let mut throttled = None;
         let first = self.first.load(Ordering::Relaxed);
         for index in (first..self.all.len()).chain(0..first) {
             let Node { url, endpoint, authorization } = &self.all[index];
@@ -84,16 +146,21 @@ impl Nodes {
             if called.is_err() {
                 self.first.store(index + 1, Ordering::Relaxed);
             }
+            if let Some(refusal) = called.as_ref().ok().filter(|it| it.status() == StatusCode::TOO_MANY_REQUESTS) {
+                let reason = format!("{url}: status {}", refusal.status());
+                throttled = Some(PassFailure::Throttled { reason, demanded: retry_after(refusal) });
+                continue;
+            }
             let was_sent = !matches!(called, Err(HttpError::Connect(_)));
             let reason = match called.map_err(|error| error.to_string()).and_then(|response| read(url, &response)) {
                 Ok(found) => return Ok(found),
                 Err(reason) => format!("{url}: {reason}"),
             };
             if was_sent && matches!(failover, Failover::IfUnsent(_)) {
-                return Err(NodesError::Unanswered(reason));
+                return Err(PassFailure::Final(NodesError::Unanswered(reason)));
             }
             reasons.push(reason);
         }
-        Err(NodesError::Unavailable(reasons))
+        Err(throttled.unwrap_or(PassFailure::Final(NodesError::Unavailable(reasons))))
     }
 }

@@ -1,10 +1,11 @@
-use super::header::AUTHORIZATION;
+use super::header::{AUTHORIZATION, HeaderValue, RETRY_AFTER};
 use super::{EndpointError, Handler, Head, HttpEndpoint, HttpError, Method, Request, Response, Server, StatusCode};
 use super::{Failover, Nodes, NodesError, Peer, Upload, basic, events, request, response, streamed};
 use crate::tls::{Authority, TlsSettings};
 use ottla_host::Runtime;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
@@ -100,6 +101,41 @@ fn node_without_a_response_is_tried_last_afterwards() {
     let call = || runtime.block_on(nodes.call(&host, &put, Failover::IfUnsent(PATIENCE), |_, _| Ok(())));
     assert!(matches!(call(), Err(NodesError::Unanswered(_))));
     call().unwrap();
+    runtime.stop(PATIENCE);
+}
+
+/// Refuses so many requests with status 429, and with this `Retry-After`.
+struct Limited(AtomicU32, &'static str);
+
+impl Handler for Limited {
+    async fn respond(&self, _: Request) -> Response {
+        if self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_err() {
+            return response(StatusCode::OK, "text/plain", "");
+        }
+        let mut refusal = response(StatusCode::TOO_MANY_REQUESTS, "text/plain", "");
+        refusal.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static(self.1));
+        refusal
+    }
+}
+
+#[test]
+fn throttled_request_is_repeated_after_the_demanded_pause_unless_that_is_too_long() {
+    let runtime = Runtime::start(2).unwrap();
+    let host = runtime.host();
+    let call = |refusals, retry_after| {
+        let socket = host.net.listen("127.0.0.1:0".parse().unwrap(), 16).unwrap();
+        let mut nodes = Nodes::default();
+        nodes.add(&format!("http://{}", socket.local_addr().unwrap()), &|_| None, None).unwrap();
+        let handler = Arc::new(Limited(AtomicU32::new(refusals), retry_after));
+        host.tasks.spawn("server", Box::pin(Server::new(&host).serve(socket, handler)));
+        let put = request(Method::PUT, "/a", "b").unwrap();
+        runtime.block_on(nodes.call(&host, &put, Failover::IfUnsent(PATIENCE), |_, got| Ok(got.status())))
+    };
+    let begun = host.clock.monotonic();
+    assert_eq!(call(1, "1").unwrap(), StatusCode::OK);
+    assert!(host.clock.monotonic() - begun >= Duration::from_secs(1));
+    assert_eq!(call(2, "soon").unwrap(), StatusCode::OK);
+    assert!(matches!(call(1, "3600"), Err(NodesError::Throttled(_))));
     runtime.stop(PATIENCE);
 }
 

@@ -3,7 +3,7 @@
 use super::facts::Version;
 use crate::settings::RegistryAccess;
 use crate::status::Trouble;
-use ottla_host::{Backoff, Host};
+use ottla_host::Host;
 use ottla_metadata::settings::describe::Configs;
 use ottla_net::http::header::{CONTENT_TYPE, HeaderValue};
 use ottla_net::http::{Failover, Method, Nodes, Response, StatusCode, basic, escape, request};
@@ -13,9 +13,6 @@ use std::time::Duration;
 
 /// How long one node may take for a response.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The pauses after status 429, by which a hosted registry limits the rate of requests, and their number.
-const THROTTLED: Backoff = Backoff::up_to(Duration::from_millis(250), Duration::from_secs(4));
-const THROTTLES_MAX: u32 = 12;
 /// The characters of a refusal that its trouble repeats.
 const EXCERPT_CHARS: usize = 300;
 
@@ -118,15 +115,8 @@ impl Registry {
         let request = request(method, target, body.map(|body| body.to_string()).unwrap_or_default());
         let mut request = request.ok_or_else(|| self.trouble(&format_args!("{target} is no path")))?;
         request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/vnd.schemaregistry.v1+json"));
-        for throttles in 1..=THROTTLES_MAX {
-            let called = Box::pin(self.nodes.call(&self.host, &request, Failover::Always(TIMEOUT), read)).await;
-            match called.map_err(|error| self.trouble(&error))? {
-                Err(refusal) if refusal.status == StatusCode::TOO_MANY_REQUESTS => {}
-                answer => return Ok(answer),
-            }
-            self.host.sleep(THROTTLED.jittered(throttles, &*self.host.chance)).await;
-        }
-        Err(self.trouble(&format_args!("it refuses {target} again and again with status 429")))
+        let called = Box::pin(self.nodes.call(&self.host, &request, Failover::Always(TIMEOUT), read)).await;
+        called.map_err(|error| self.trouble(&error))
     }
 
     pub(super) fn trouble(&self, error: &dyn std::fmt::Display) -> Trouble {

@@ -71,6 +71,7 @@ impl RestServer<'_> {
         nodes.call(&runtime.host(), &request, failover, read).await.map_err(|error| {
             Failure::new(printable(&match error {
                 NodesError::Unavailable(_) => format!("{title} is not available: {error}; check {option}"),
+                NodesError::Throttled(_) => format!("{title} limits the rate of requests: {error}; try again later"),
                 NodesError::Unanswered(_) => format!("it is unknown whether {title} has done it: {error}"),
             }))
         })

@@ -169,6 +169,7 @@ impl Service {
         called
             .map_err(|error| match error {
                 NodesError::Unanswered(_) => format!("{title} at {error}. The change may have been made."),
+                NodesError::Throttled(_) => format!("{title} limits the rate of requests ({error}). Try again later."),
                 NodesError::Unavailable(_) => {
                     format!("{title} does not respond ({error}). Start it, or correct {prefix}url.")
                 }

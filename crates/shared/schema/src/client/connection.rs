@@ -4,7 +4,7 @@ use super::settings::ClientSettings;
 use ottla_host::Host;
 use ottla_host::setting::Fault;
 use ottla_net::http::header::{ACCEPT, CONTENT_TYPE, HeaderValue};
-use ottla_net::http::{Failover, Method, Nodes, Response, StatusCode, basic, request, unescape};
+use ottla_net::http::{Failover, Method, Nodes, NodesError, Response, StatusCode, basic, request, unescape};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
@@ -69,8 +69,8 @@ impl Connection {
         loop {
             match self.nodes.call(host, &request, Failover::Always(self.timeout), |_, got| read(target, got)).await {
                 Ok(result) => return result,
-                Err(error) if retries == 0 => return Err(ClientError::Unavailable(error.to_string())),
-                Err(_) => retries -= 1,
+                Err(NodesError::Unavailable(_)) if retries > 0 => retries -= 1,
+                Err(error) => return Err(ClientError::Unavailable(error.to_string())),
             }
             host.sleep(self.retry_wait).await;
         }
@@ -82,7 +82,7 @@ impl Connection {
         request.headers_mut().insert(ACCEPT, JSON);
         let read = |_: &str, response: &Response| match response.status() {
             StatusCode::NOT_IMPLEMENTED => Ok(Vec::new()),
-            status if status.is_server_error() || matches!(status.as_u16(), 408 | 429) => {
+            status if status.is_server_error() || status == StatusCode::REQUEST_TIMEOUT => {
                 Err(format!("status {status}"))
             }
             _ => Ok(serde_json::from_slice(response.body()).unwrap_or_default()),
