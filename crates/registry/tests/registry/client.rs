@@ -129,3 +129,17 @@ async fn id_of_another_topic_serves_in_an_outage_only_within_its_context() {
         );
     }
 }
+
+#[tokio::test]
+async fn repeated_lookup_sends_no_request() {
+    let broker = Broker::start().await;
+    let (registry, cache) = with_two_contexts(&broker).await;
+    let (client, host) = (cache.client(), host_of_caller().unwrap());
+    let is_known =
+        async |topic| client.schema_of_record(&host, (topic, Part::Value), SchemaId::Number(1)).await.is_ok();
+    assert_eq!(symbol(&cache, "orders", "").await.unwrap(), "PAID");
+    for query in ["", "?permanent=true"] {
+        call(&registry, &format!("DELETE /subjects/orders-value{query}"), serde_json::Value::Null).await;
+    }
+    assert_eq!([is_known("orders").await, is_known("refunds").await], [true, false]);
+}

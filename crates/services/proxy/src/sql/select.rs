@@ -5,11 +5,9 @@ use crate::error::{NO_LOGIN, RestError, TOO_MANY, UNAVAILABLE};
 use crate::request::{Answer, Call, Outcome};
 use ottla_host::Host;
 use ottla_net::http::{Method, Sink, StatusCode, disconnected, response, streamed};
-use ottla_schema::client::RegistryClient;
 use ottla_sql::{ConnectApi, GateError, QueryTimeout, SqlEndpoints, SqlSession, Value, parse_with};
 use serde_json::Value as Json;
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -71,7 +69,7 @@ fn start(
     format: LineFormat,
     query: impl FnOnce(SqlSession, &mut ResultLines) -> Result<(), RestError> + Send + 'static,
 ) -> Result<mpsc::Receiver<ResultPiece>, RestError> {
-    let session = session(call)?;
+    let session = session(call);
     let service = call.service.clone();
     let (sender, pieces) = mpsc::channel(1);
     let running = async move {
@@ -164,14 +162,13 @@ fn parameters(given: &Json) -> Result<Vec<Value>, RestError> {
     given.as_array().and_then(|all| all.iter().map(value).collect()).ok_or_else(wrong)
 }
 
-fn session(call: &Call) -> Result<SqlSession, RestError> {
-    let registry = call.service.config.registry.as_ref().map(RegistryClient::new).transpose();
-    Ok(SqlSession::new(SqlEndpoints {
+fn session(call: &Call) -> SqlSession {
+    SqlSession::new(SqlEndpoints {
         client: call.user.client.clone(),
-        registry: registry.map_err(|fault| RestError::new(UNAVAILABLE, fault.0))?.map(Arc::new),
+        registry: call.service.schemas.client(),
         registry_url: None,
         connect: Box::new(NoWorkers),
         masks: None,
         protection: None,
-    }))
+    })
 }

@@ -5,8 +5,8 @@ use crate::error::{BAD_SCHEMA, RestError, SERIALIZATION};
 use ottla_client::Record;
 use ottla_client::data::Part;
 use ottla_schema::client::{
-    CacheError, Naming, PartSchemaId, RULES_DISABLED, SchemaCache, SchemaId, SubjectVersion, Wanted, id_header,
-    write_id,
+    CacheError, Naming, PartSchemaId, RULES_DISABLED, RegistryClient, SchemaCache, SchemaId, SubjectVersion, Wanted,
+    id_header, write_id,
 };
 use ottla_schema::value::Codec;
 use ottla_search::writing::TopicStyle;
@@ -28,6 +28,10 @@ pub(crate) struct Writer {
 }
 
 impl Schemas {
+    pub(crate) fn client(&self) -> Option<Arc<RegistryClient>> {
+        self.cache.as_deref().map(SchemaCache::client)
+    }
+
     /// Returns the version to write a part of a topic's records with.
     pub(crate) async fn writer(
         &self,

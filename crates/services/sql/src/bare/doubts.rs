@@ -13,6 +13,7 @@ use crate::plan::{PlannedSource, SourceField};
 use crate::types::SqlType;
 use ottla_client::data::Part;
 use ottla_connector::data::json::split::members;
+use ottla_schema::client::SchemaId;
 use std::collections::BTreeSet;
 
 /// The most warnings of a statement about records, and the most schemas of a topic that it remembers.
@@ -40,6 +41,8 @@ pub(crate) struct CheckedSchemas {
     /// The first bytes of the last value, which name its schema.
     last_start: Vec<u8>,
     envelopes: EnvelopeTypes,
+    /// The latest schema of the subject. It is requested again for a record that may have a newer one.
+    latest: Option<i32>,
 }
 
 impl CheckedSchemas {
@@ -67,8 +70,10 @@ impl CheckedSchemas {
         if self.frames.len() >= FRAMES_MAX || !self.frames.insert(frame.clone()) {
             return Ok(None);
         }
-        let latest = schemas.latest(&relation.topic, Part::Value)?;
-        Ok(frame.record_type(&relation.topic, encoding, latest, schemas)?.map(|own| own.of))
+        if !matches!(frame.id, SchemaId::Number(id) if Some(id) <= self.latest) {
+            self.latest = schemas.latest(&relation.topic, Part::Value)?;
+        }
+        Ok(frame.record_type(&relation.topic, encoding, self.latest, schemas)?.map(|own| own.of))
     }
 }
 

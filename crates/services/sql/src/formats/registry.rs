@@ -5,7 +5,7 @@ use ottla_client::data::Part;
 use ottla_connector::data::BadRecord;
 use ottla_host::Host;
 use ottla_net::http::{Failover, Method, Response, StatusCode, escape, request};
-use ottla_schema::client::{ClientError, Definition, PartSchemaId, RegistryClient, SchemaId, Wanted, WriteContract};
+use ottla_schema::client::{ClientError, Definition, PartSchemaId, RegistryClient, SchemaId, WriteContract};
 use ottla_schema::{Import, Schema};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -102,12 +102,7 @@ impl SchemaStore for RemoteSchemas {
 
     fn latest(&self, topic: &str, part: Part) -> Result<Option<i32>, CodecError> {
         let subject = subject(topic, part);
-        self.wait(|client, host| async move {
-            if !client.has_subject(&host, &subject).await? {
-                return Ok(None);
-            }
-            Ok(Some(client.version(&host, &subject, &Wanted::Latest).await?.1.id))
-        })
+        self.wait(|client, host| async move { client.latest_id(&host, &subject).await })
     }
 
     fn register(&self, topic: &str, part: Part, definition: Definition) -> Result<i32, CodecError> {

@@ -32,7 +32,7 @@ pub type TopicSchemas = BTreeMap<PartSchemaId, Result<Arc<Codec>, CacheError>>;
 /// A registry's client, with the schemas that it has fetched.
 pub struct SchemaCache {
     host: Host,
-    client: RegistryClient,
+    client: Arc<RegistryClient>,
     /// Lock order: a leaf.
     kept: Mutex<Kept>,
 }
@@ -83,7 +83,12 @@ struct Kept {
 impl SchemaCache {
     /// Returns an empty cache. It connects only when it is used.
     pub fn new(host: &Host, client: RegistryClient) -> SchemaCache {
-        SchemaCache { host: host.clone(), client, kept: Mutex::default() }
+        SchemaCache { host: host.clone(), client: Arc::new(client), kept: Mutex::default() }
+    }
+
+    /// Returns its client, so that other readers of the process share the known schemas and the waits for a rate limit.
+    pub fn client(&self) -> Arc<RegistryClient> {
+        self.client.clone()
     }
 
     /// Returns the schema that a record names. It is requested again after a failure.
@@ -161,10 +166,15 @@ impl SchemaCache {
         if let Some(outage) = outage.filter(|_| self.client.found_before(topic, named).is_none()) {
             return Err(outage.into());
         }
-        let outage = match self.host.within(LEARN_TIMEOUT, self.reader_in(topic, named)).await {
-            Some(Err(CacheError::Registry(outage @ ClientError::Unavailable(_)))) => outage,
-            Some(result) => return result,
-            None => ClientError::Unavailable("it does not respond".to_owned()),
+        let mut lookup = Box::pin(self.reader_in(topic, named));
+        let outage = loop {
+            match self.host.within(LEARN_TIMEOUT, &mut lookup).await {
+                Some(Err(CacheError::Registry(outage @ ClientError::Unavailable(_)))) => break outage,
+                Some(result) => return result,
+                // A registry that limits the rate of requests is not down, and the connection bounds that wait.
+                None if self.client.nodes().is_throttled(&self.host) => {}
+                None => break ClientError::Unavailable("it does not respond".to_owned()),
+            }
         };
         self.kept.lock().outage = Some(outage.clone());
         Err(outage.into())

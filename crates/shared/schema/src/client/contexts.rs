@@ -1,4 +1,7 @@
-//! Finds the schema that a record names among the schema contexts, also while the registry is down.
+//! Finds the schema that a record names among the schema contexts, and keeps it for all readers that share the client.
+//!
+//! A repeated lookup needs no request. A lookup for another topic needs one, because that topic may be in another context.
+//! While the registry is down, the earlier lookups answer for it.
 
 use super::cache::is_cache_full;
 use super::connection::ClientError;
@@ -7,7 +10,7 @@ use super::record_id::PartSchemaId;
 use super::schemas::{Fetched, RegistryClient, SchemaTexts};
 use crate::frame::SchemaId;
 use ottla_client::pipelined;
-use ottla_host::Host;
+use ottla_host::{Host, Monotonic};
 use ottla_net::http::escape;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,6 +18,12 @@ use std::time::Duration;
 
 /// A lookup waits this long for the registry if another topic has brought the schema.
 const KNOWN_TIMEOUT: Duration = Duration::from_secs(2);
+/// A lookup is repeated after this time, because a subject can get the id in another context, and a registry can start anew.
+const LOOKUP_AGE_MAX: Duration = Duration::from_secs(30);
+/// The list of contexts is requested again after this time.
+const CONTEXTS_AGE_MAX: Duration = Duration::from_secs(5);
+/// The estimated memory of a lookup, beside its schema.
+const LOOKUP_BYTES: usize = 1024;
 /// With more contexts, the subjects of an id are not requested.
 const CONTEXTS_MAX: usize = 1024;
 
@@ -22,12 +31,14 @@ const CONTEXTS_MAX: usize = 1024;
 #[derive(Default)]
 struct SubjectContexts(BTreeMap<String, String>);
 
-/// The schemas that lookups have found, for other topics during an outage.
+/// The schemas that lookups have found.
 #[derive(Default)]
 pub(super) struct FoundSchemas {
     by_id: BTreeMap<SchemaId, FoundId>,
     /// The estimated bytes of the parsed schemas, which exceed those of their texts.
     memory: usize,
+    /// The names of the contexts, with the time at which they were listed.
+    contexts: Option<(Monotonic, Vec<String>)>,
 }
 
 #[derive(Default)]
@@ -35,9 +46,12 @@ struct FoundId {
     /// As of the latest lookup.
     subjects: SubjectContexts,
     by_context: BTreeMap<String, Arc<SchemaTexts>>,
+    /// The result of each lookup, with its time.
+    lookups: BTreeMap<RecordSubjects, (Monotonic, Arc<SchemaTexts>)>,
 }
 
 /// The subjects whose schema a record may have. A name is empty if it is unknown.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct RecordSubjects {
     own: String,
     /// That of the topic from which a dead letter came.
@@ -48,7 +62,12 @@ impl RegistryClient {
     /// Like [`Self::schema_of_record`], for a caller that knows the headers, or bounds the memory of the schemas that it keeps.
     #[doc(hidden)]
     pub async fn fetch_in(&self, host: &Host, topic: &str, named: &PartSchemaId) -> Result<Fetched, ClientError> {
-        let request = Box::pin(self.request(host, self.subjects_of(topic, named), named.id));
+        let subjects = self.subjects_of(topic, named);
+        let recent = self.found.lock().recent(named.id, &subjects, host.clock.monotonic());
+        if let Some(recent) = recent {
+            return recent.parse();
+        }
+        let request = Box::pin(self.request(host, subjects, named.id));
         let Some(known) = self.found_before(topic, named) else { return request.await };
         match host.within(KNOWN_TIMEOUT, request).await {
             None | Some(Err(ClientError::Unavailable(_))) => known.parse(),
@@ -61,7 +80,8 @@ impl RegistryClient {
         let subjects = self.subjects_of(topic, named);
         let found = self.found.lock();
         let found = found.by_id.get(&named.id)?;
-        found.by_context.get(found.subjects.context_of(found.subjects.choose(&subjects))).cloned()
+        let own = found.lookups.get(&subjects).map(|(_, texts)| texts);
+        own.or_else(|| found.by_context.get(found.subjects.context_of(found.subjects.choose(&subjects)))).cloned()
     }
 
     fn subjects_of(&self, topic: &str, named: &PartSchemaId) -> RecordSubjects {
@@ -76,7 +96,7 @@ impl RegistryClient {
             }
             found => found,
         };
-        let contexts = match self.contexts_with(host, id).await {
+        let contexts = match self.contexts_with(host, id, &subjects).await {
             Err(outage @ ClientError::Unavailable(_)) if !subjects.origin.is_empty() => return Err(outage),
             contexts => contexts.ok(),
         };
@@ -88,15 +108,16 @@ impl RegistryClient {
             self.has_contexts(id) && !version.subject.is_empty() && context != contexts.context_of(subject)
         };
         let contexts = contexts.filter(|contexts| !is_unlisted(contexts));
-        let texts = self.with_imports(host, version).await?;
+        let texts = Arc::new(self.with_imports(host, version).await?);
         let fetched = texts.parse()?;
+        let memory = fetched.memory + LOOKUP_BYTES + contexts.as_ref().map_or(0, SubjectContexts::memory);
+        let found = &mut *self.found.lock();
+        let found = found.entry(id, &subjects, memory);
         if let Some(contexts) = contexts {
-            let context = contexts.context_of(subject).to_owned();
-            let found = &mut *self.found.lock();
-            let found = found.entry(id, &context, fetched.memory + contexts.memory());
+            found.by_context.insert(contexts.context_of(subject).to_owned(), texts.clone());
             found.subjects = contexts;
-            found.by_context.insert(context, Arc::new(texts));
         }
+        found.lookups.insert(subjects, (host.clock.monotonic(), texts));
         Ok(fetched)
     }
 
@@ -105,12 +126,29 @@ impl RegistryClient {
         matches!(id, SchemaId::Number(_)) && !self.settings.urls.iter().any(|url| url.contains("/contexts/"))
     }
 
-    async fn contexts_with(&self, host: &Host, id: SchemaId) -> Result<SubjectContexts, ClientError> {
+    /// The list chooses the schema of a dead letter, so that lookup never uses an old one.
+    async fn context_names(&self, host: &Host, subjects: &RecordSubjects) -> Result<Vec<String>, ClientError> {
+        let now = host.clock.monotonic();
+        let known = self.found.lock().contexts.clone();
+        if let Some((_, names)) = known.filter(|(at, _)| subjects.origin.is_empty() && now < *at + CONTEXTS_AGE_MAX) {
+            return Ok(names);
+        }
+        let names = self.connection.list(host, "/contexts").await?;
+        self.found.lock().contexts = Some((now, names.clone()));
+        Ok(names)
+    }
+
+    async fn contexts_with(
+        &self,
+        host: &Host,
+        id: SchemaId,
+        subjects: &RecordSubjects,
+    ) -> Result<SubjectContexts, ClientError> {
         let mut found = SubjectContexts::default();
         if !self.has_contexts(id) {
             return Ok(found);
         }
-        let contexts = self.connection.list(host, "/contexts").await?;
+        let contexts = self.context_names(host, subjects).await?;
         if contexts.len() <= 1 {
             return Ok(found);
         } else if contexts.len() > CONTEXTS_MAX {
@@ -147,9 +185,14 @@ impl SubjectContexts {
 }
 
 impl FoundSchemas {
-    /// Counts the memory of a schema that is new. A full store starts anew.
-    fn entry(&mut self, id: SchemaId, context: &str, memory: usize) -> &mut FoundId {
-        if self.by_id.get(&id).is_none_or(|found| !found.by_context.contains_key(context)) {
+    fn recent(&self, id: SchemaId, subjects: &RecordSubjects, now: Monotonic) -> Option<Arc<SchemaTexts>> {
+        let (at, texts) = self.by_id.get(&id)?.lookups.get(subjects)?;
+        (now < *at + LOOKUP_AGE_MAX).then(|| texts.clone())
+    }
+
+    /// Counts the memory of a lookup that is new. A full store starts anew.
+    fn entry(&mut self, id: SchemaId, subjects: &RecordSubjects, memory: usize) -> &mut FoundId {
+        if self.by_id.get(&id).is_none_or(|found| !found.lookups.contains_key(subjects)) {
             if is_cache_full(self.by_id.len(), self.memory, memory) {
                 *self = FoundSchemas::default();
             }

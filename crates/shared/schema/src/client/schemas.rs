@@ -223,13 +223,24 @@ impl RegistryClient {
         }
     }
 
+    /// Returns the id of the latest schema of a subject, or None if the subject has none. A schema that cannot be used is refused.
+    #[doc(hidden)]
+    pub async fn latest_id(&self, host: &Host, subject: &str) -> Result<Option<i32>, ClientError> {
+        let Some(latest) = self.latest_version(host, subject).await? else { return Ok(None) };
+        refuse_encryption(subject, &latest.rule_set).map_err(ClientError::Refused)?;
+        Ok(Some(self.parse(host, latest).await?.id))
+    }
+
     /// Returns whether a subject has a version, even one that cannot be used.
     #[doc(hidden)]
     pub async fn has_subject(&self, host: &Host, subject: &str) -> Result<bool, ClientError> {
-        let target = format!("/subjects/{}/versions/latest", escape(subject));
-        match self.connection.call::<Version>(host, &target, None).await {
-            Err(ClientError::Refused(_)) => Ok(false),
-            found => found.map(|_| true),
+        Ok(self.latest_version(host, subject).await?.is_some())
+    }
+
+    pub(super) async fn latest_version(&self, host: &Host, subject: &str) -> Result<Option<Version>, ClientError> {
+        match self.connection.call(host, &format!("/subjects/{}/versions/latest", escape(subject)), None).await {
+            Err(ClientError::Refused(_)) => Ok(None),
+            found => found.map(Some),
         }
     }
 

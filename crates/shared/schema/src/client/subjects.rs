@@ -3,7 +3,6 @@
 use super::connection::ClientError;
 use super::naming::{Naming, split_context};
 use super::schemas::RegistryClient;
-use super::stored::Version;
 use crate::frame::SchemaId;
 use crate::value::Codec;
 use ottla_client::data::Part;
@@ -64,11 +63,7 @@ impl RegistryClient {
 
     /// Returns the subject of which this one is an alias, or else itself.
     async fn followed(&self, host: &Host, subject: &str) -> Result<String, ClientError> {
-        match self.connection.call(host, &format!("/subjects/{}/versions/latest", escape(subject)), None).await {
-            Ok(Version { subject: target, .. }) => Ok(target),
-            Err(ClientError::Refused(_)) => Ok(subject.to_owned()),
-            Err(outage @ ClientError::Unavailable(_)) => Err(outage),
-        }
+        Ok(self.latest_version(host, subject).await?.map_or_else(|| subject.to_owned(), |latest| latest.subject))
     }
 
     async fn number_of(&self, host: &Host, id: SchemaId) -> Result<i32, ClientError> {

@@ -2,12 +2,13 @@
 
 use super::results::{OutputPart, PageSink, TIME_MAX, USE_COMMAND};
 use crate::cluster::Cluster;
+use crate::pages::records::searches;
 use crate::pages::sections::{guard, own_topics};
 use crate::services::{Call, ServiceError};
 use crate::visit::{PageContext, Problem};
 use ottla_host::Host;
 use ottla_net::http::{Method, StatusCode, disconnected};
-use ottla_schema::client::RegistryClient;
+use ottla_schema::client::SchemaCache;
 use ottla_search::display::Masks;
 use ottla_sql::{
     ConnectApi, QueryDeadline, QueryGate, QueryTimeout, ResultSink, SqlEndpoints, SqlSession, Statement, parse,
@@ -94,13 +95,13 @@ async fn session(cx: &PageContext) -> Result<SqlSession, Problem> {
         Err(problem) => [Some(problem.text.clone()), Some(problem.text)],
     };
     let decoding = cx.cluster.config.services.decoding.as_ref();
-    let registry = decoding.map(RegistryClient::new).transpose().map_err(|fault| Problem::bad(fault.0))?;
+    let registry = searches(cx)?.schemas().map(SchemaCache::client);
     let masks = Masks::parse(&cx.options().masks)?;
     let cluster = cx.cluster.clone();
     let protection = move |topic: &str| own_topics::protection(&cluster.config.options, topic);
     Ok(SqlSession::new(SqlEndpoints {
         client: cx.client().await?,
-        registry: registry.map(Arc::new),
+        registry,
         registry_url: decoding.and_then(|it| it.get("schema.registry.url")).filter(|url| !url.contains('@')).cloned(),
         connect: Box::new(GuardedWorkers { host: cx.host.clone(), cluster: cx.cluster.clone(), refusals }),
         masks: Some(Arc::new(move |topic| masks.of(topic))),
