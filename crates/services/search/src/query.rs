@@ -5,10 +5,8 @@ use super::error::{InputError, SearchError};
 use crate::display::Format;
 use crate::filter::hint;
 use crate::value::{Audience, ChosenSchema};
-use jiff::Timestamp;
-use jiff::civil::DateTime;
-use jiff::tz::TimeZone;
 use ottla_client::partition_of_key;
+use ottla_schema::value::calendar;
 
 /// One search in one topic.
 #[derive(Clone, Debug, Default)]
@@ -162,6 +160,5 @@ fn start(from: &str, at: &str) -> Result<Start, InputError> {
 
 /// Reads ms since 1970, a time with a zone, or a day or time in UTC.
 pub fn time(text: &str) -> Option<i64> {
-    let in_utc = || TimeZone::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
-    text.parse().ok().or_else(|| text.parse::<Timestamp>().ok().or_else(in_utc).map(Timestamp::as_millisecond))
+    text.parse().ok().or_else(|| calendar::parse_ms(text))
 }

@@ -1,11 +1,12 @@
 //! Numbers with their units, for markup and for sentences.
 
+use jiff::SignedDuration;
 use jiff::civil::DateTime;
-use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, Render, html};
 use ottla_health::words;
 pub(crate) use ottla_health::words::counted;
 use ottla_host::WallClock;
+use ottla_schema::value::calendar;
 use std::fmt;
 
 const DAY_MS: i64 = 86_400_000;
@@ -78,7 +79,7 @@ impl fmt::Display for Time {
 
 impl Render for Time {
     fn render(&self) -> Markup {
-        let instant = Timestamp::from_millisecond(self.at.0).ok();
+        let instant = calendar::utc_of_ms(self.at.0).map(|at| format!("{at}Z"));
         html! { time datetime=[instant] data-ms=(self.at.0) data-format=(self.format) { (Figure::new(self.to_string())) } }
     }
 }

@@ -4,6 +4,7 @@ use jiff::civil::{Date, DateTime};
 use jiff::tz::{Offset, TimeZone};
 use jiff::{Timestamp, ZonedDateTime};
 use ottla_connector::{Done, Fault};
+use ottla_schema::value::calendar;
 
 const LETTERS: &str = "GCYxweEyDMdaKhHkmsSZ";
 
@@ -45,9 +46,7 @@ pub(super) fn next_scheduled(now_ms: i64, period_ms: i64, zone: &TimeZone) -> Op
 
 /// Reads ms since 1970 or a time of ISO 8601. A time without an offset is in UTC.
 pub(super) fn parse(text: &str) -> Option<i64> {
-    let local = || text.parse::<DateTime>().ok().or_else(|| Some(format!("{text}-01").parse::<Date>().ok()?.into()));
-    let instant = || text.parse::<Timestamp>().ok().or_else(|| Offset::UTC.to_timestamp(local()?).ok());
-    text.parse().ok().or_else(|| Some(instant()?.as_millisecond()))
+    text.parse().ok().or_else(|| calendar::parse_ms(text)).or_else(|| calendar::parse_ms(&format!("{text}-01")))
 }
 
 impl Calendar {
@@ -66,17 +65,21 @@ impl Calendar {
 
     /// Returns the local time at which the directory of a time begins, in ms. Returns None beyond the year 9999.
     pub(super) fn period(&self, ms: i64) -> Option<i64> {
-        let local = ms + i64::from(self.zone.to_offset(Timestamp::from_millisecond(ms).ok()?).seconds()) * 1000;
+        let nanos = calendar::nanos_at(calendar::utc_of_ms(ms)?, Offset::UTC);
+        let local = ms + i64::from(self.zone.to_offset(calendar::nearest_timestamp(nanos)).seconds()) * 1000;
         Some(local - local % self.duration_ms)
     }
 
     /// Returns the directory of a result of [`Calendar::period`].
     pub(super) fn directory(&self, period: i64) -> Option<String> {
-        let time =
-            self.zone.to_zoned_datetime(Offset::UTC.to_datetime(Timestamp::from_millisecond(period).ok()?)).ok()?;
+        let clocks = calendar::utc_of_ms(period)?;
+        let nanos = calendar::nanos_at(clocks, calendar::offsets_around(clocks, &self.zone)[0]);
+        let zoned = calendar::nearest_timestamp(nanos).to_zoned_datetime(self.zone.clone());
+        // If the clocks skip the start of a period, its directory has the time that they show instead.
+        let time = calendar::clocks_at(nanos, zoned.offset())?;
         let text = |piece: &Piece| match *piece {
             Piece::Literal(letter) => letter.to_string(),
-            Piece::Letter(letter, count) => field(&time, letter, count),
+            Piece::Letter(letter, count) => field(time, &zoned, letter, count),
         };
         Some(self.pieces.iter().map(text).collect())
     }
@@ -103,7 +106,8 @@ fn pieces(pattern: &str) -> Done<Vec<Piece>> {
     Ok(pieces)
 }
 
-fn field(time: &ZonedDateTime, letter: char, count: usize) -> String {
+/// `zoned` has the offset and the zone of the time.
+fn field(time: DateTime, zoned: &ZonedDateTime, letter: char, count: usize) -> String {
     let text = |format: &str| time.strftime(format).to_string();
     let hour = i16::from(time.hour());
     let number = match (letter, count) {
@@ -113,9 +117,9 @@ fn field(time: &ZonedDateTime, letter: char, count: usize) -> String {
         ('E', ..4) => return text("%a"),
         ('E', _) => return text("%A"),
         ('a', _) => return text("%p"),
-        ('Z', 1) => return text("%z"),
-        ('Z', 2) => return text("%:z"),
-        ('Z', _) => return text("%:Q"),
+        ('Z', 1) => return zoned.strftime("%z").to_string(),
+        ('Z', 2) => return zoned.strftime("%:z").to_string(),
+        ('Z', _) => return zoned.strftime("%:Q").to_string(),
         ('S', _) => return format!("{:0<count$.count$}", text("%3f")),
         ('y' | 'Y', 2) => time.year().abs() % 100,
         ('x', 2) => time.date().iso_week_date().year().abs() % 100,

@@ -2,9 +2,8 @@
 
 use crate::error::{BAD_CONSUMER, RestError, UNPROCESSABLE, WRONG_FORMAT};
 use crate::format::Format;
-use crate::request::{Answer, Call, Fields, Outcome, offset_at};
+use crate::request::{Answer, Call, Fields, IsoInstant, Outcome, offset_at};
 use crate::state::{Instance, Reading, Source};
-use jiff::Timestamp;
 use ottla_client::{At, Committed, Partitions, Topic, TopicPartition};
 use ottla_host::CollectTree;
 use ottla_net::http::{StatusCode, disconnected, escape, response};
@@ -164,7 +163,7 @@ pub(super) async fn seek(call: &Call) -> Outcome {
         targets.push((place(entry)?, At::Offset(offset.ok_or_else(|| RestError::bad("offset cannot be negative."))?)));
     }
     for entry in fields.objects("timestamps")? {
-        targets.push((place(entry)?, At::Time(entry.need::<Timestamp>("timestamp")?.as_millisecond())));
+        targets.push((place(entry)?, At::Time(entry.need::<IsoInstant>("timestamp")?.0)));
     }
     seek_to(call, targets).await
 }

@@ -2,11 +2,11 @@
 
 use crate::value::record_type::RecordType;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use jiff::Timestamp;
 use ottla_client::Record;
 use ottla_client::data::Part;
 use ottla_messages::json::quoted;
 use ottla_schema::client::{PartSchemaId, SchemaId, id_header};
+use ottla_schema::value::calendar;
 use ottla_wire::batch::{Header, Headers};
 use std::fmt::Write;
 
@@ -128,10 +128,10 @@ impl Hit {
 
     /// Returns its time as ISO 8601 has it, or an empty text if it has none.
     pub fn time_text(&self) -> String {
-        match Timestamp::from_millisecond(self.timestamp) {
+        match calendar::utc_of_ms(self.timestamp) {
             _ if self.timestamp < 0 => String::new(),
-            Ok(at) => format!("{at:.3}"),
-            Err(_) => self.timestamp.to_string(),
+            Some(at) => format!("{at:.3}Z"),
+            None => self.timestamp.to_string(),
         }
     }
 

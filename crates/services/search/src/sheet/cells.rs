@@ -4,7 +4,8 @@ use crate::value::logical::{Clock, Dial};
 use crate::value::{Number, Tree, json};
 use jiff::civil::DateTime;
 use jiff::fmt::strtime;
-use jiff::tz::TimeZone;
+use jiff::tz::{Offset, TimeZone};
+use ottla_schema::value::calendar;
 
 /// The spellings of a date that have one meaning, and those of a time that may follow any date.
 const DATES: [&str; 8] =
@@ -204,7 +205,7 @@ impl Locale {
     }
 
     fn is_time(&self, word: &str) -> bool {
-        self.local_time(word).is_some() || word.parse::<jiff::Timestamp>().is_ok()
+        self.local_time(word).is_some() || calendar::parse_instant(word).is_some()
     }
 
     fn kind_of(&self, word: &str) -> Kind {
@@ -246,8 +247,13 @@ impl Locale {
             Dial::Date if local == local.start_of_day() => local.date().to_string(),
             Dial::Date | Dial::Time | Dial::Local => local.to_string(),
             Dial::Instant => {
-                let instants = self.zone.as_ref().ok_or(Unclear::Zone)?.to_ambiguous_timestamp(local);
-                instants.unambiguous().map_err(|_| Unclear::ClockChange)?.to_string()
+                let [offset, later] = calendar::offsets_around(local, self.zone.as_ref().ok_or(Unclear::Zone)?);
+                if offset != later {
+                    return Err(Unclear::ClockChange);
+                }
+                // West of Greenwich, the last hours of the year 9999 have no text in UTC.
+                let in_utc = calendar::clocks_at(calendar::nanos_at(local, offset), Offset::UTC);
+                in_utc.map_or_else(|| format!("{local}{offset}"), |at| format!("{at}Z"))
             }
         }))
     }

@@ -1,11 +1,11 @@
 //! Logical types: the dates, times, decimals and UUIDs that numbers and bytes stand for, in both directions.
 
 use super::number::Number;
-use jiff::Timestamp;
 use jiff::civil::{Date, DateTime, Time};
-use jiff::tz::TimeZone;
+use jiff::tz::Offset;
 use num_bigint::BigInt;
 use ottla_schema::avro::{Kind, Type};
+use ottla_schema::value::calendar;
 use serde_json::Value;
 
 const MICRO: i128 = 1000;
@@ -77,8 +77,8 @@ impl Clock {
     /// Returns the text of ISO 8601, or None outside of the years 0 to 9999 or of a day.
     pub(crate) fn text(self, units: i128) -> Option<String> {
         let nanos = units.checked_mul(self.unit_ns)?;
-        let seconds = i64::try_from(nanos.div_euclid(SECOND)).ok()?;
-        let at = Some(TimeZone::UTC.to_datetime(Timestamp::from_second(seconds).ok()?)).filter(|at| at.year() >= 0)?;
+        let whole_seconds = nanos.checked_sub(nanos.rem_euclid(SECOND))?;
+        let at = calendar::clocks_at(whole_seconds, Offset::UTC).filter(|at| at.year() >= 0)?;
         let fraction = format!("{:09}", nanos.rem_euclid(SECOND));
         let fraction = &fraction[..fraction.trim_end_matches('0').len().next_multiple_of(3)];
         let time = format!("{}{}{fraction}", at.time(), if fraction.is_empty() { "" } else { "." });
@@ -92,15 +92,15 @@ impl Clock {
 
     /// Returns the units that a text stands for. None if the text has more than the type can store.
     pub(crate) fn units(self, text: &str) -> Option<i128> {
-        let has_zone = text.parse::<Timestamp>().is_ok();
+        let instant = calendar::parse_instant(text);
         let local = match self.dial {
-            Dial::Instant => return self.count(text.parse().ok()?),
+            Dial::Instant => return self.count(instant?),
             Dial::Date => text.parse::<Date>().ok().filter(|date| date.to_string() == text)?.into(),
             Dial::Time if text.contains(['-', '+']) => return None,
             Dial::Time => Date::constant(1970, 1, 1).to_datetime(text.parse::<Time>().ok()?),
-            Dial::Local => text.parse::<DateTime>().ok().filter(|_| !has_zone)?,
+            Dial::Local => text.parse::<DateTime>().ok().filter(|_| instant.is_none())?,
         };
-        self.count(TimeZone::UTC.to_timestamp(local).ok()?)
+        self.count(calendar::nanos_at(local, Offset::UTC))
     }
 
     /// Returns a value of this type near `now`, in ms since 1970.
@@ -126,8 +126,7 @@ impl Clock {
         format!("{noun} such as \"{}\"{precision}", self.example(1_797_994_637_000))
     }
 
-    fn count(self, at: Timestamp) -> Option<i128> {
-        let nanos = at.as_nanosecond();
+    fn count(self, nanos: i128) -> Option<i128> {
         (nanos % self.unit_ns == 0).then_some(nanos / self.unit_ns)
     }
 }

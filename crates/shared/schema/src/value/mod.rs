@@ -4,6 +4,7 @@ mod avro_read;
 pub mod avro_walk;
 mod avro_write;
 mod budget;
+pub mod calendar;
 mod codec;
 mod json_schema;
 mod json_text;

@@ -12,12 +12,13 @@ use crate::parts::picture::{Tone, strip};
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
-use jiff::Timestamp;
+use jiff::civil::DateTime;
 use maud::{Markup, html};
 use ottla_client::admin::{Correction, Operation, PlannedOffset, Positions, ShareOffsets, StreamsGroup};
 use ottla_client::{Admin, At, Offsets, Topic, TopicPartition};
 use ottla_host::CollectTree;
 use ottla_net::http::Query;
+use ottla_schema::value::calendar;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 
@@ -37,7 +38,8 @@ const TARGETS: [(&str, &str); 5] = [
 enum Target {
     Oldest,
     Newest,
-    Time(Timestamp),
+    /// The ms since 1970, and that time in UTC.
+    Time(i64, DateTime),
     Offset(i64),
     Shift(i64),
 }
@@ -96,7 +98,7 @@ impl Wanted<'_> {
         let command = match &self.target {
             Target::Oldest => command.flag("--to-earliest"),
             Target::Newest => command.flag("--to-latest"),
-            Target::Time(time) => command.option("--to-datetime", &format!("{time:.3}")),
+            Target::Time(_, time) => command.option("--to-datetime", &format!("{time:.3}Z")),
             Target::Offset(offset) => command.option("--to-offset", &offset.to_string()),
             Target::Shift(by) => command.option("--shift-by", &by.to_string()),
         };
@@ -127,7 +129,7 @@ impl Wanted<'_> {
             let at = match self.target {
                 Target::Oldest => At::Earliest,
                 Target::Newest => At::Latest,
-                Target::Time(time) => At::Time(time.as_millisecond()),
+                Target::Time(ms, _) => At::Time(ms),
                 Target::Offset(offset) => At::Offset(offset),
                 Target::Shift(by) => {
                     let none = || Problem::bad(format!("The group has no offset in {place} to move from."));
@@ -141,7 +143,8 @@ impl Wanted<'_> {
 }
 
 fn time(text: &str) -> Option<Target> {
-    Timestamp::from_millisecond(ottla_search::time(text)?).ok().map(Target::Time)
+    let ms = ottla_search::time(text)?;
+    Some(Target::Time(ms, calendar::utc_of_ms(ms)?))
 }
 
 /// Returns where a group reads next.

@@ -4,11 +4,9 @@ use super::results::ResultRow;
 use crate::parts::number::{counted, dated, exact};
 use crate::parts::picture::round_up;
 use crate::parts::text::visible;
-use jiff::Timestamp;
-use jiff::civil::DateTime;
-use jiff::tz::TimeZone;
 use maud::{Markup, html};
 use ottla_host::WallClock;
+use ottla_schema::value::calendar;
 use ottla_sql::{ResultColumn, SqlType};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -51,8 +49,7 @@ fn time_ms(column: &ResultColumn, cell: &str) -> Option<i64> {
     }
     let may_be_time = column.of.is_timestamp() || column.of.is_text() || column.of == SqlType::Date;
     let text = Some(cell).filter(|text| may_be_time && text.as_bytes().get(4) == Some(&b'-'))?;
-    let in_utc = || TimeZone::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
-    text.parse::<Timestamp>().ok().or_else(in_utc).map(Timestamp::as_millisecond)
+    calendar::parse_ms(text)
 }
 
 fn number(row: &ResultRow, column: usize) -> Option<(f64, &str)> {

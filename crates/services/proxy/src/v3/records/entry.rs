@@ -2,13 +2,13 @@
 
 use crate::error::{GONE, RestError, UNKNOWN};
 use crate::format::{Format, from_base64};
-use crate::request::{Call, Fields, Parsed, Subjects};
+use crate::request::{Call, Fields, IsoInstant, Parsed, Subjects};
 use crate::state::{Naming, Outgoing, OutgoingHeaders, Room, Sender};
-use jiff::Timestamp;
 use ottla_client::data::Part;
 use ottla_client::{Delivery, SendError};
 use ottla_net::http::{Request, disconnected};
 use ottla_schema::client::Wanted;
+use ottla_schema::value::calendar;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -140,7 +140,7 @@ impl Queued {
         let receipt = self.delivery.await?;
         let (topic, cluster) = (Value::from(&*receipt.topic), Value::from(cluster));
         let (partition, offset, parts) = (receipt.partition, receipt.offset.unwrap_or(-1), self.parts);
-        let time = Value::from(Timestamp::from_millisecond(receipt.timestamp).ok().map(|time| time.to_string()));
+        let time = Value::from(calendar::utc_of_ms(receipt.timestamp).map(|time| format!("{time}Z")));
         Ok(format!(
             r#"{{{first},"cluster_id":{cluster},"topic_name":{topic},"partition_id":{partition},"offset":{offset},"timestamp":{time}{parts}}}"#
         ))
@@ -155,12 +155,8 @@ fn header(fields: Fields<'_>) -> Result<(String, Option<Vec<u8>>), RestError> {
 }
 
 fn timestamp(fields: Fields<'_>) -> Result<Option<i64>, RestError> {
-    let Some(time) = fields.get::<Timestamp>("timestamp")? else { return Ok(None) };
-    if time < Timestamp::UNIX_EPOCH {
-        Err(RestError::bad("timestamp cannot be before 1970."))
-    } else {
-        Ok(Some(time.as_millisecond()))
-    }
+    let Some(IsoInstant(ms)) = fields.get("timestamp")? else { return Ok(None) };
+    if ms < 0 { Err(RestError::bad("timestamp cannot be before 1970.")) } else { Ok(Some(ms)) }
 }
 
 fn naming(fields: Fields<'_>) -> Result<Option<Naming>, RestError> {
