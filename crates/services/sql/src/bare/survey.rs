@@ -181,7 +181,7 @@ impl TopicSurvey {
     pub(crate) fn relation(
         &self,
         topic: &str,
-        value: PartLayout,
+        mut value: PartLayout,
         purpose: Purpose,
         schemas: &dyn SchemaStore,
     ) -> Checked<Relation> {
@@ -193,9 +193,11 @@ impl TopicSurvey {
             (Purpose::Bare, Some(4)) => SqlType::Integer,
             (Purpose::Bare | Purpose::Stored, _) => SqlType::Bytes,
         };
-        let mut parts = [key.unwrap_or_else(|| single("ROWKEY", unregistered)), value];
-        parts.iter_mut().filter(|_| purpose == Purpose::Stored).for_each(PartLayout::make_declarable);
-        let [key, value] = parts;
+        let mut key = key.unwrap_or_else(|| single("ROWKEY", unregistered));
+        if purpose == Purpose::Stored {
+            key.make_declarable();
+            value.make_storable();
+        }
         Ok(Relation {
             name: topic.to_owned(),
             kind: RelationKind::Stream,

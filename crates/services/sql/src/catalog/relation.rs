@@ -124,12 +124,13 @@ impl Relation {
         self.key.columns.iter().position(|(name, _)| self.repeats_key() && name == column)
     }
 
-    /// Returns a view as a table that a statement can declare, and any other relation as it is.
-    pub(crate) fn declarable(&self) -> Relation {
+    /// Returns a view as a table that a stored query can read, and any other relation as it is.
+    pub(crate) fn storable(&self) -> Relation {
         let mut table = Relation { is_view: false, ..self.clone() };
         if self.is_view {
             table.value.columns.retain(|(name, _)| self.repeated_key(name).is_none());
-            [&mut table.key, &mut table.value].into_iter().for_each(PartLayout::make_declarable);
+            table.key.make_declarable();
+            table.value.make_storable();
         }
         table
     }

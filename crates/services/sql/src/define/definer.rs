@@ -5,14 +5,15 @@ use super::entries::{CatalogEntry, SqlCatalog};
 use super::view::ViewRequest;
 use crate::catalog::{Partitioner, Relation, RelationOptions, check_relation, declared};
 use crate::error::{Checked, SqlError};
+use crate::expression::BindingRules;
 use crate::finite::QuerySources;
 use crate::formats::{RecordFormat, SchemaStore};
-use crate::plan::{GapRule, Purpose, QueryPlan, check_running, plan};
+use crate::plan::{GapRule, Purpose, QueryPlan, check_running, plan_by};
 use crate::settings::{HISTORY, JOIN_WAIT, QuerySettings, SUM_TYPE};
 use crate::stored::{NEWEST_VERSION, QueryChains, SourceOrigin, StoredQuery, TableHistories};
 use crate::syntax::Statement;
 use crate::syntax::tree::{CreateRelation, DropRelation, Identifier, IfExists, RelationKind, Select, TypeSyntax};
-use crate::types::{NamedTypes, SqlType};
+use crate::types::{NamedTypes, SqlType, TimeRules};
 use ottla_client::data::Part;
 use std::hash::{BuildHasher, RandomState};
 
@@ -77,6 +78,7 @@ pub(crate) struct Definer<'a> {
     pub(crate) schemas: &'a dyn SchemaStore,
     /// Whether sources show their wide sums in the types of the arguments.
     pub(crate) has_narrow_sums: bool,
+    pub(crate) times: TimeRules,
 }
 
 impl Definition {
@@ -96,7 +98,7 @@ impl Definer<'_> {
             return self.topics.undeclared(name, purpose)?.ok_or_else(|| self.catalog.unknown(name));
         };
         if purpose == Purpose::Stored && relation.is_view {
-            relation = relation.declarable();
+            relation = relation.storable();
             check_relation(&relation, name.span)?;
         } else if self.has_narrow_sums {
             self.narrow(&mut relation, 0);
@@ -112,6 +114,9 @@ impl Definer<'_> {
         let mut sources = Vec::new();
         for name in select.sources().map(|source| &source.name) {
             let mut relation = self.source(name, purpose).map_err(|error| error.or_at(name.span))?;
+            if purpose == Purpose::Stored && self.times == TimeRules::Coarse {
+                relation.value.make_declarable();
+            }
             // A window closes by the time of all partitions only behind a repartition topic.
             let has_windows = select.window.is_some() || select.joins.iter().any(|join| join.within.is_some());
             // A topic that the statement has named may also have the records of other producers.
@@ -125,6 +130,11 @@ impl Definer<'_> {
             sources.push(relation);
         }
         Ok(sources)
+    }
+
+    pub(super) fn stored_plan(&self, select: &Select, sources: Vec<Relation>) -> Checked<QueryPlan> {
+        let rules = BindingRules { times: self.times, ..BindingRules::default() };
+        plan_by(select, sources, &self.catalog.types(), rules, self.settings)
     }
 
     /// Completes the plan of a bare query. Its reader sees a warning beside the rows, so a gap does not stop it by default.
@@ -164,7 +174,7 @@ impl Definer<'_> {
         match (create.is_view, accepts_loss) {
             (true, _) => self.view(&ViewRequest { statement, create, old, accepts_loss: accepts_loss == Some(true) }),
             (false, Some(_)) => Err(name.span.error("only a view has the option ACCEPT_LOSS")),
-            (false, None) => self.or_narrow(|definer| definer.create_anew(statement, create, old)),
+            (false, None) => self.or_coarse(old, |it| it.or_narrow(|it| it.create_anew(statement, create, old))),
         }
     }
 
@@ -178,20 +188,11 @@ impl Definer<'_> {
         let topic = match &create.select {
             None => self.declare(create, &mut entry)?,
             Some(select) => {
-                let planned = |definer: Definer<'_>| {
-                    plan(
-                        select,
-                        definer.sources(select, Purpose::Stored)?,
-                        &self.catalog.types(),
-                        Purpose::Stored,
-                        definer.settings,
-                    )
-                };
+                let planned = || self.stored_plan(select, self.sources(select, Purpose::Stored)?);
                 let derived = self.with_sum_type(create, select, old).and_then(|settings| {
                     Definer { settings: &settings, ..*self }.derive(statement, create, select, &mut entry)
                 });
-                derived
-                    .map_err(|error| if planned(*self).is_err() { self.with_view_hint(error, select) } else { error })?
+                derived.map_err(|error| if planned().is_err() { self.with_view_hint(error, select) } else { error })?
             }
         };
         if let Some(old) = old {
@@ -233,7 +234,7 @@ impl Definer<'_> {
             return Ok(settings);
         }
         let sources = self.sources(select, Purpose::Stored)?;
-        let wide = plan(select, sources, &self.catalog.types(), Purpose::Stored, &settings);
+        let wide = self.stored_plan(select, sources);
         let is_narrow = match (old.and_then(|old| old.query.as_ref()), wide) {
             (Some(old), _) => !old.settings.is(&SUM_TYPE, "wide"),
             (None, Err(_)) => true,
@@ -267,7 +268,10 @@ impl Definer<'_> {
     /// Only the records say which message of a Protobuf file they are. Without readable ones, it is the first.
     fn follow_message(&self, Relation { topic, value, .. }: &mut Relation, name: &Identifier) {
         let topic = Identifier { typed: topic.clone(), ..name.clone() };
-        let Ok(Some(Relation { value: sampled, .. })) = self.topics.undeclared(&topic, Purpose::Stored) else { return };
+        let Ok(Some(Relation { value: mut sampled, .. })) = self.topics.undeclared(&topic, Purpose::Stored) else {
+            return;
+        };
+        sampled.make_declarable();
         if value.encoding.schema_id.is_some() && value.encoding.schema_id == sampled.encoding.schema_id {
             value.columns.clone_from(&sampled.columns);
         }
@@ -285,7 +289,7 @@ impl Definer<'_> {
         entry: &mut CatalogEntry,
     ) -> Checked<Option<MissingTopic>> {
         let sources = self.sources(select, Purpose::Stored)?;
-        let plan = plan(select, sources.clone(), &self.catalog.types(), Purpose::Stored, self.settings)?;
+        let plan = self.stored_plan(select, sources.clone())?;
         let options = RelationOptions::new(&create.properties)?;
         let mut target = derived(create, &plan, options, self.settings)?;
         self.limit_digits(select, &mut target);
@@ -351,7 +355,7 @@ impl Definer<'_> {
         sources: Vec<Relation>,
         target: Relation,
     ) -> Checked<StoredQuery> {
-        let query = self.unchecked_query(statement, select, sources, target)?;
+        let query = self.unchecked_query(statement, select, sources, target)?.with_times(self.times)?;
         query.plan()?;
         self.catalog.chains().check_joined_tables(&query).map(|()| query)
     }
@@ -421,8 +425,8 @@ impl Definer<'_> {
             return Err(name.span.error("INSERT INTO a table from a query is not supported; use CREATE TABLE … AS"));
         }
         let target = self.with_latest_schemas(target)?;
-        let query =
-            self.or_narrow(|it| it.query(statement, select, it.sources(select, Purpose::Stored)?, target.clone()))?;
+        let query = |it: Definer<'_>| it.query(statement, select, it.sources(select, Purpose::Stored)?, target.clone());
+        let query = self.or_coarse(None, |it| it.or_narrow(query))?;
         let entry =
             CatalogEntry { statement: statement.text().to_owned(), query: Some(query), ..CatalogEntry::default() };
         Ok(Definition { entry, replaced: None, topic: None })
@@ -495,6 +499,10 @@ impl QuerySources for Definer<'_> {
 
     fn settings(&self) -> &QuerySettings {
         self.settings
+    }
+
+    fn times(&self) -> TimeRules {
+        self.times
     }
 
     fn with_gaps(&self, plan: QueryPlan, select: &Select) -> QueryPlan {

@@ -160,7 +160,10 @@ pub(super) fn check_replacement(old: &CatalogEntry, new: &mut CatalogEntry) -> C
         (Some(old), Some(new)) => {
             new.name.clone_from(&old.name);
             new.settings = new.settings.over(&old.settings);
-            (new.version, new.input_delay_ms) = (old.version, old.input_delay_ms);
+            new.input_delay_ms = old.input_delay_ms;
+            if !old.admits_exact_times() {
+                new.version = old.version;
+            }
             new.is_having_replaced = old.is_having_replaced || new.select.having != old.select.having;
             // These decide where its state is.
             (new.sources[0].partitions, new.sources[0].partitioner) =

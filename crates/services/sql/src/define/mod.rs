@@ -5,6 +5,7 @@ mod derived;
 mod entries;
 mod narrow;
 mod rows;
+mod times;
 mod view;
 
 pub(crate) use definer::{Definer, Definition, MissingTopic, TopicCatalog, TopicShape};

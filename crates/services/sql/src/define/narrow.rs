@@ -5,7 +5,7 @@ use super::definer::Definer;
 use super::derived::exceeds_wide_sum;
 use crate::catalog::Relation;
 use crate::error::Checked;
-use crate::plan::{Purpose, plan};
+use crate::plan::Purpose;
 use crate::settings::SUM_TYPE;
 use crate::stored::SUM_PRECISION;
 use crate::syntax::tree::Select;
@@ -32,7 +32,7 @@ impl<'a> Definer<'a> {
             return;
         }
         let sources = Definer { has_narrow_sums: true, ..self }.sources(select, Purpose::Stored);
-        let narrow = sources.and_then(|it| plan(select, it, &self.catalog.types(), Purpose::Stored, self.settings));
+        let narrow = sources.and_then(|it| self.stored_plan(select, it));
         for ((_, of), output) in result.value.columns.iter_mut().zip(narrow.into_iter().flat_map(|it| it.outputs)) {
             if let (SqlType::Decimal { precision, scale }, true) = (output.value.of, exceeds_wide_sum(of)) {
                 *of = SqlType::Decimal { precision: precision.max(SUM_PRECISION), scale };

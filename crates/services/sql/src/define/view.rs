@@ -10,7 +10,7 @@ use crate::settings::{ERRORS_AS_NULL, NULLS, TASKS, TOPIC_PREFIX};
 use crate::stored::{StoredQuery, ViewDefinition};
 use crate::syntax::tree::{CreateRelation, Identifier, RelationKind, Select, StatementTree};
 use crate::syntax::{Statement, parse};
-use crate::types::SqlType;
+use crate::types::{SqlType, TimeRules};
 use crate::view::{ViewClock, ViewPlan};
 use ottla_client::data::Part;
 use std::collections::BTreeSet;
@@ -72,6 +72,10 @@ impl Definer<'_> {
     }
 
     pub(super) fn view(&self, request: &ViewRequest<'_>) -> Checked<Definition> {
+        self.or_coarse(request.old, |definer| definer.define_view(request))
+    }
+
+    fn define_view(&self, request: &ViewRequest<'_>) -> Checked<Definition> {
         let ViewRequest { statement, create, old, .. } = *request;
         let span = create.name.span;
         let select = create.select.as_ref().ok_or_else(|| span.error("a view needs AS SELECT"))?;
@@ -100,8 +104,13 @@ impl Definer<'_> {
         }
         let topic =
             self.view_topic(&mut target, options, &sources[0].2.topic, before).map_err(|error| error.or_at(span))?;
-        let mut view =
-            ViewDefinition { sources, target, computation: self.topics.now_ms(), origins: Default::default() };
+        let mut view = ViewDefinition {
+            sources,
+            target,
+            computation: self.topics.now_ms(),
+            origins: Default::default(),
+            has_exact_times: self.times == TimeRules::Exact,
+        };
         self.add_origins(&mut view, &plan, before, request.accepts_loss).map_err(|error| error.or_at(span))?;
         let mut query = definer.unchecked_query(statement, select, view.relations(), view.target.clone())?;
         old.and_then(|old| old.query.as_ref()).into_iter().for_each(|old| query.name.clone_from(&old.name));
@@ -121,7 +130,7 @@ impl Definer<'_> {
         let options = RelationOptions::new(&create.properties)?;
         let name = create.name.name();
         let written =
-            |of: &SqlType| if of.has_json() || *of == SqlType::CalendarInterval { of.declarable() } else { of.clone() };
+            |of: &SqlType| if of.has_json() || *of == SqlType::CalendarInterval { of.declarable() } else { of.uncut() };
         let columns = Vec::from_iter(plan.columns.iter().map(|it| (it.name.clone(), it.of.with_leaves(&written))));
         let key = key_columns(plan, &columns, before);
         // A sink that reads the sources needs a schema, and gets it in the same way.

@@ -24,10 +24,10 @@ impl Binder<'_> {
         span: Span,
     ) -> Checked<Expression> {
         if let ("MIN_BY" | "MAX_BY", [_, key]) | ("COUNT_DISTINCT", [key]) = (function.name, &mut arguments[..]) {
-            *key = key.clone().sortable();
+            *key = key.clone().sortable(self.rules.times);
         }
         if let ("MIN" | "MAX", [only]) = (function.name, &arguments[..])
-            && let key = only.clone().sortable()
+            && let key = only.clone().sortable(self.rules.times)
             && key != *only
         {
             return self.built_in(&format!("{}_BY", function.name), vec![only.clone(), key], span);
@@ -80,7 +80,7 @@ impl Binder<'_> {
         let mut call = self.applied_aggregate(function, arguments, term.span)?;
         for key in keys {
             let key = self.bind(key)?;
-            call.operands.push(key.sortable());
+            call.operands.push(key.sortable(self.rules.times));
         }
         if let Operator::Call(site) = &mut call.operator
             && let Some(site) = Arc::get_mut(site)
@@ -93,7 +93,8 @@ impl Binder<'_> {
     }
 
     fn counted_row(&mut self, row: &Term) -> Checked<Expression> {
-        let values = row.operands.iter().map(|value| self.bind(value).map(Expression::sortable));
+        let times = self.rules.times;
+        let values = row.operands.iter().map(|value| self.bind(value).map(|value| value.sortable(times)));
         let operands = values.collect::<Checked<Vec<_>>>()?;
         let fields = operands.iter().zip(1..).map(|(value, number)| (format!("F{number}"), value.of.clone()));
         Ok(Expression { operator: Operator::Struct, of: SqlType::Struct(fields.collect()), operands, span: row.span })
@@ -140,7 +141,7 @@ impl Binder<'_> {
         let mut keys = Vec::new();
         for key in &terms {
             let key = self.bind(key)?;
-            keys.push(key.sortable());
+            keys.push(key.sortable(self.rules.times));
         }
         bound.replace(&mut |part| {
             let operator = Operator::Over(part.site()?.clone(), clause.clone().into());

@@ -1,15 +1,16 @@
 //! Resolves the names in a term and checks its types.
 
-use super::coercions::{comparable, compared, listed, ordered, text_literal, unify};
+use super::coercions::{comparable, compared, cut_alike, listed, ordered, text_literal, unify};
 use super::{ColumnScope, Expression, NameUses, Operator, ScopeColumn, SubqueryPlanner};
 use crate::error::{Checked, Span, suggestion};
 use crate::syntax::tree::{Arithmetic, Comparison, Identifier, NamedWindow, Term, TermForm};
 use crate::types::{
-    NamedTypes, SqlType, arithmetic_type, can_cast, cast_target, first_repeated, names_json, refuse_json_parts,
+    NamedTypes, SqlType, TimeRules, arithmetic_type, can_cast, cast_target, first_repeated, names_json,
+    refuse_json_parts,
 };
 use ottla_connector::Value;
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What the meaning of a term depends on, beside the names in it.
 #[derive(Clone, Copy, Default)]
@@ -22,6 +23,7 @@ pub(crate) struct BindingRules<'a> {
     pub(crate) has_ksqldb_nulls: bool,
     /// Whether texts that may be JSON or strings pass, so that a query of an earlier version goes on.
     pub(crate) admits_mixed_json: bool,
+    pub(crate) times: TimeRules,
     /// What `NOW()` is in a `SELECT` that ends, or in a view. In other queries, each call reads the clock.
     pub(crate) now: Option<&'a Operator>,
     /// Present if the operators of a `SELECT` that ends compute the term.
@@ -37,14 +39,31 @@ pub(crate) struct Binder<'a> {
     pub(super) parameters: Vec<(String, SqlType)>,
     /// The start and the end of each cast so far. The statement fixes the type of an expression with such a span.
     pub(super) casts: BTreeSet<[usize; 2]>,
+    /// The days of each literal interval so far, by its start and its end.
+    pub(super) interval_days: BTreeMap<[usize; 2], i64>,
     pub(crate) rules: BindingRules<'a>,
     /// Those that `OVER` can name.
     pub(crate) windows: &'a [NamedWindow],
 }
 
+impl BindingRules<'_> {
+    /// Returns whether each time ends at its ms, also within expressions.
+    pub(super) fn reads_only_ms(&self) -> bool {
+        !self.is_transient && self.times == TimeRules::Coarse
+    }
+}
+
 impl<'a> Binder<'a> {
     pub(crate) fn new(scope: &'a ColumnScope, types: &'a NamedTypes, rules: BindingRules<'a>) -> Binder<'a> {
-        Binder { scope, types, parameters: Vec::new(), casts: BTreeSet::new(), rules, windows: &[] }
+        Binder {
+            scope,
+            types,
+            parameters: Vec::new(),
+            casts: BTreeSet::new(),
+            interval_days: BTreeMap::new(),
+            rules,
+            windows: &[],
+        }
     }
 
     pub(crate) fn condition(&mut self, term: &Term) -> Checked<Expression> {
@@ -69,7 +88,10 @@ impl<'a> Binder<'a> {
             TermForm::Scalar(select) | TermForm::Exists(select) | TermForm::InQuery(select, _) => {
                 self.subquery(select, term)?
             }
-            TermForm::Interval { months, ms } => super::spellings::interval(*months, *ms, term.span),
+            TermForm::Interval(literal) => {
+                self.interval_days.insert([term.span.start, term.span.end], literal.days);
+                super::spellings::interval(*literal, term.span)
+            }
             TermForm::Arithmetic(operator) => self.arithmetic(*operator, term)?,
             TermForm::Concatenation => self.concatenation(term)?,
             TermForm::Member(is_text) => self.member(*is_text, term)?,
@@ -89,7 +111,7 @@ impl<'a> Binder<'a> {
             return Err(term.span.error("the type of this expression has too many levels or parts"));
         }
         self.note_term(term, &bound);
-        if !self.rules.is_transient {
+        if self.rules.reads_only_ms() {
             bound.cut_to_ms();
         }
         Ok(Expression { span: term.span, ..bound })
@@ -114,7 +136,7 @@ impl<'a> Binder<'a> {
             |it: &Expression| text_literal(it).is_some_and(|text| !text.starts_with(char::is_numeric));
         if compared.iter().any(|it| it.of.has_times()) && !compared[1..].iter().all(|it| is_plain_literal(it)) {
             let texts = compared.into_iter().filter(|operand| operand.of.is_text());
-            texts.for_each(|text| *text = text.clone().cast_to(&SqlType::TimeText).sortable());
+            texts.for_each(|text| *text = text.clone().cast_to(&SqlType::TimeText).sortable(self.rules.times));
         }
         if is_test && self.rules.has_ksqldb_nulls {
             bound.within(Operator::NullAsFalse, SqlType::Boolean)
@@ -213,7 +235,10 @@ impl<'a> Binder<'a> {
             TermForm::CaseOf => {
                 let (value, rest) = operands.split_at_mut(1);
                 let (tests, results) = branches(rest);
-                tests.into_iter().try_for_each(|test| comparable(&mut value[0], test))?;
+                let mut compared = Vec::from_iter(value.iter_mut().chain(tests));
+                cut_alike(&mut compared);
+                let (value, tests) = compared.split_at_mut(1);
+                tests.iter_mut().try_for_each(|test| comparable(value[0], test))?;
                 Ok((Operator::CaseOf, unify(results)?))
             }
             TermForm::Array => Ok((Operator::Array, SqlType::array(unify(operands.iter_mut().collect())?))),
@@ -237,7 +262,7 @@ impl<'a> Binder<'a> {
             | TermForm::Scalar(_)
             | TermForm::Exists(_)
             | TermForm::InQuery(..)
-            | TermForm::Interval { .. }
+            | TermForm::Interval(_)
             | TermForm::Arithmetic(_)
             | TermForm::Concatenation
             | TermForm::Member(_)

@@ -8,7 +8,7 @@ use crate::error::{Checked, Span, SqlError};
 use crate::functions::{CallSite, FunctionBody, LambdaUse, Parameter, Resolution, SqlFunction, field_places};
 use crate::syntax::tree::{Comparison, Identifier, Term, TermForm};
 use crate::syntax::{read_interval, unit_ms};
-use crate::types::{SqlType, as_double};
+use crate::types::{SqlType, TimeRules, as_double};
 use ottla_connector::Value;
 use std::sync::Arc;
 
@@ -56,7 +56,11 @@ impl Binder<'_> {
                         arguments.splice(..0, self.present_time(&today).transpose()?);
                     }
                     let call = self.applied(function, arguments, span)?;
-                    Ok(if function.name == "DATE_PART" { self.exact_part(call) } else { call })
+                    Ok(if function.name == "DATE_PART" {
+                        self.exact_part(self.with_interval_days(call)?)
+                    } else {
+                        call
+                    })
                 }
             },
         }
@@ -68,7 +72,7 @@ impl Binder<'_> {
         let Some(places) = places else { return call };
         let of = &call.operands[1].of;
         let whole = call.clone().cast_to(&SqlType::decimal(19, 0));
-        if places == 0 || !self.rules.is_transient || !of.has_micros() && of.is_temporal() {
+        if places == 0 || self.rules.reads_only_ms() || !of.has_micros() && of.is_temporal() {
             return whole;
         }
         let exact = call.cast_to(&SqlType::decimal(19, places));
@@ -85,7 +89,7 @@ impl Binder<'_> {
         // A declared column may hold the times of a zone, which the first conversion has taken for instants.
         if let (Some(time), Some(Term { form: TermForm::Call(inner), .. })) = (arguments.last(), terms.last())
             && inner.name() == function.name
-            && time.operands.first().is_some_and(|column| column.of == SqlType::Timestamp)
+            && time.operands.first().is_some_and(|column| column.of.uncut() == SqlType::Timestamp)
         {
             return Err(time.span.error(
                 "this is a time on the clocks of a zone already; cast it to timestamp or timestamptz before another AT TIME ZONE",
@@ -110,10 +114,10 @@ impl Binder<'_> {
             for (at, (term, argument)) in terms.iter().zip(&mut arguments).enumerate() {
                 if function.takes(at, "TIMESTAMP") {
                     as_timestamp(term, argument)?;
-                } else if let Some((months, ms)) =
+                } else if let Some(literal) =
                     text_literal(argument).and_then(read_interval).filter(|_| function.takes(at, "INTERVAL"))
                 {
-                    *argument = interval(months, ms, argument.span);
+                    *argument = interval(literal, argument.span);
                 } else if function.name.starts_with("JSON") && at == 0 && argument.of.is_nested() {
                     *argument = self.json_or_null(argument.clone())?;
                 } else if self.rules.is_transient && function.name.starts_with("CONCAT") && !argument.of.is_text() {
@@ -155,6 +159,9 @@ impl Binder<'_> {
                 function.check_literal(at, text).map_err(|why| argument.span.error(why))?;
             }
         }
+        let is_finer =
+            function.name == "TO_TIMESTAMP" && self.rules.times == TimeRules::Exact && may_have_micros(&arguments);
+        let result = if is_finer { SqlType::Instant } else { result };
         self.note_call(function.name, &arguments);
         let mut operands = Vec::new();
         let mut literals = Vec::new();
@@ -238,6 +245,15 @@ impl Binder<'_> {
             Some(part) => Err(part.span.unsupported("this function within a lambda")),
             None => Ok(body),
         }
+    }
+}
+
+/// Returns whether the arguments of `TO_TIMESTAMP` can have a fraction of a ms. Otherwise its result keeps the type that formats
+/// write as ms.
+fn may_have_micros(arguments: &[Expression]) -> bool {
+    match arguments {
+        [_, pattern] => text_literal(pattern).is_none_or(|pattern| pattern.to_uppercase().contains("US")),
+        seconds => seconds.iter().any(|it| it.of.digits().is_none_or(|(_, scale)| scale > 3)),
     }
 }
 

@@ -98,6 +98,15 @@ pub(super) fn unify(mut operands: Vec<&mut Expression>) -> Checked<SqlType> {
     Ok(common)
 }
 
+/// Cuts all times at their ms if one of them comes from a column that has done so.
+pub(super) fn cut_alike(operands: &mut [&mut Expression]) {
+    if operands.iter().any(|operand| operand.of.is_cut()) {
+        for finer in operands.iter_mut().filter(|operand| operand.of.has_micros()) {
+            **finer = finer.clone().cast_to(&finer.of.cut());
+        }
+    }
+}
+
 /// Numbers and times are compared as they are. A text beside a time is read as one.
 pub(super) fn comparable(left: &mut Expression, right: &mut Expression) -> Checked<()> {
     for side in [&mut *left, &mut *right].into_iter().filter(|side| side.of == SqlType::CalendarInterval) {
@@ -117,6 +126,7 @@ pub(super) fn comparable(left: &mut Expression, right: &mut Expression) -> Check
     }
     let misfit = || left.span.to(right.span).error(format!("{} cannot be compared with {}", left.of, right.of));
     let common = left.of.common(&right.of).ok_or_else(misfit)?;
+    cut_alike(&mut [&mut *left, &mut *right]);
     if common.is_nested() {
         *left = left.clone().cast_to(&common);
         *right = right.clone().cast_to(&common);
@@ -145,6 +155,7 @@ pub(super) fn compared(term: &Term, operands: &mut [Expression]) -> Checked<()> 
     if let (TermForm::Comparison(_), Some(null)) = (&term.form, operands.iter().find(is_null)) {
         return Err(null.span.error("a comparison with NULL is never true; write IS NULL or IS NOT NULL"));
     }
+    cut_alike(&mut Vec::from_iter(operands.iter_mut()));
     let (first, others) = operands.split_at_mut(1);
     others.iter_mut().try_for_each(|other| comparable(&mut first[0], other))
 }

@@ -5,6 +5,7 @@
 use super::{Expression, Operator, like};
 use crate::budget::QueryBudget;
 use crate::functions::{Arguments, CallSite, FunctionBody, LambdaUse, map_of};
+use crate::syntax::read_interval;
 use crate::syntax::tree::{Arithmetic, Comparison};
 use crate::types::{Computed, SqlType, bad, calculate, cast, compare, is_same, negate, time};
 use ottla_connector::Value;
@@ -121,9 +122,11 @@ impl Expression {
                 let value = operand(0)?;
                 self.chosen(1, bindings, |other| order(&value, other) == Some(Ordering::Equal))?
             }
-            Operator::SortableTime => {
+            Operator::SortableTime(rules) => {
                 let text = operand(0)?;
-                text.as_str().and_then(time::sortable_time).map_or(text, |time| Cow::Owned(Value::String(time)))
+                text.as_str()
+                    .and_then(|text| time::sortable_time(text, *rules))
+                    .map_or(text, |time| Cow::Owned(Value::String(time)))
             }
             _ => {
                 let value = self.computed(bindings)?;
@@ -145,6 +148,7 @@ impl Expression {
             Operator::Cast => cast(&*operand(0)?, &self.operands[0].of, &self.of)?,
             Operator::Negate => negate(&*operand(0)?, &self.of)?,
             Operator::Arithmetic(operator) => calculate(*operator, &*operand(0)?, &*operand(1)?, &self.of)?,
+            Operator::IntervalDays => interval_days(&*operand(0)?),
             Operator::TextDifference => text_difference([&*operand(0)?, &*operand(1)?])?,
             Operator::Comparison(comparison) => {
                 truth(order(&*operand(0)?, &*operand(1)?).map(|order| comparison.allows(order)))
@@ -194,7 +198,7 @@ impl Expression {
             | Operator::Field(_)
             | Operator::Subscript
             | Operator::Case
-            | Operator::SortableTime
+            | Operator::SortableTime(_)
             | Operator::CaseOf => self.owned(bindings)?,
             Operator::WindowBound(_) | Operator::Now | Operator::Over(..) => {
                 unreachable!("the planner replaces these by columns")
@@ -370,6 +374,15 @@ fn item<'a>(collection: &'a Value, index: &Value) -> Option<&'a Value> {
         }
         _ => None,
     }
+}
+
+fn interval_days(interval: &Value) -> Value {
+    let days = match interval {
+        Value::Null => None,
+        Value::String(text) => read_interval(text).map(|literal| literal.days),
+        length => (time::interval_parts(length).1 / time::MICROS_PER_MS / i128::from(time::DAY_MS)).try_into().ok(),
+    };
+    days.map_or(Value::Null, Value::Int64)
 }
 
 /// The difference of two dates would be a number of days, but plain JSON does not say whether a text is a date or a midnight.

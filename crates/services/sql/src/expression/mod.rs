@@ -6,6 +6,7 @@ mod calls;
 mod coercions;
 mod correlated;
 mod evaluate;
+mod interval_days;
 mod json_texts;
 mod like;
 mod scope;

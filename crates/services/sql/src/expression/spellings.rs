@@ -1,14 +1,14 @@
 //! Binds the operators that become other expressions, depending on the types of their operands.
 
 use super::binder::{self, Binder, constant};
-use super::coercions::{as_timestamp, text_literal};
+use super::coercions::{as_timestamp, cut_alike, text_literal};
 use super::{Expression, Operator};
 use crate::error::{Checked, Span};
-use crate::syntax::tree::{Arithmetic, Identifier, Term, TypeSyntax};
+use crate::syntax::tree::{Arithmetic, Identifier, IntervalLiteral, Term, TypeSyntax};
 use crate::types::{SqlType, cast_target};
 use ottla_connector::Value;
 
-pub(super) fn interval(months: i32, ms: i64, span: Span) -> Expression {
+pub(super) fn interval(IntervalLiteral { months, ms, .. }: IntervalLiteral, span: Span) -> Expression {
     let (value, of) = match months {
         0 => (Value::Int64(ms), SqlType::Interval),
         _ => (Value::Struct(vec![Value::Int32(months), Value::Int64(ms)]), SqlType::CalendarInterval),
@@ -83,6 +83,7 @@ impl Binder<'_> {
         }
         if has_time {
             term.operands.iter().zip(&mut operands).try_for_each(|(term, operand)| as_timestamp(term, operand))?;
+            cut_alike(&mut Vec::from_iter(&mut operands));
         }
         let result = calculated(operator, operands, term.span)?;
         if operator == Arithmetic::Divide {

@@ -7,7 +7,7 @@ use super::coercions::comparable;
 use super::{ColumnScope, Expression, Operator};
 use crate::error::{Checked, Span, SqlError};
 use crate::syntax::tree::{Comparison, Select, Term, TermForm};
-use crate::types::{Computed, RowKey, SqlType, bad, compare, is_same};
+use crate::types::{Computed, RowKey, SqlType, TimeRules, bad, compare, is_same};
 use ottla_connector::Value;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
@@ -151,10 +151,10 @@ impl SubqueryMembers {
 
 impl Expression {
     /// Returns a value before `IN` and a column of its subquery with one type.
-    pub(crate) fn compared_with(mut self, mut member: Expression) -> Checked<[Expression; 2]> {
+    pub(crate) fn compared_with(mut self, mut member: Expression, times: TimeRules) -> Checked<[Expression; 2]> {
         comparable(&mut self, &mut member)?;
         let common = self.of.common(&member.of).unwrap_or(member.of.clone());
-        Ok([self, member].map(|side| side.cast_to(&common).sortable()))
+        Ok([self, member].map(|side| side.cast_to(&common).sortable(times)))
     }
 }
 

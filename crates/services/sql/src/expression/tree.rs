@@ -4,7 +4,7 @@ use super::SubqueryResult;
 use crate::error::Span;
 use crate::functions::{CallSite, FunctionBody, LambdaUse};
 use crate::syntax::tree::{Arithmetic, Comparison, OverClause};
-use crate::types::{SqlType, time};
+use crate::types::{SqlType, TimeRules, time};
 use ottla_connector::Value;
 use std::sync::Arc;
 
@@ -55,7 +55,9 @@ pub(crate) enum Operator {
     /// The operand, with false in place of null. ksqlDB computes its comparisons so.
     NullAsFalse,
     /// The text of the operand, or if that is a time of ISO 8601, a text that sorts by this time.
-    SortableTime,
+    SortableTime(TimeRules),
+    /// The days of an interval: those that its text names, or each whole 24 hours of its value.
+    IntervalDays,
     /// The interval between the times in two inferred texts.
     TextDifference,
     /// For `IN`, the operand is the value that is looked for.
@@ -87,15 +89,18 @@ impl Expression {
     }
 
     /// Returns the expression whose values have the order and the equality of this one, whatever its type is.
-    pub(crate) fn sortable(self) -> Expression {
+    pub(crate) fn sortable(self, rules: TimeRules) -> Expression {
         match &self.operator {
             _ if self.of == SqlType::CalendarInterval => self.cast_to(&SqlType::Interval),
             _ if !self.of.has_times() => self,
             Operator::Constant(value) => {
-                let key = value.as_str().and_then(time::sortable_time).map_or_else(|| value.clone(), Value::String);
+                let key = value
+                    .as_str()
+                    .and_then(|text| time::sortable_time(text, rules))
+                    .map_or_else(|| value.clone(), Value::String);
                 Expression::leaf(Operator::Constant(key), SqlType::String, self.span)
             }
-            _ => self.within(Operator::SortableTime, SqlType::String),
+            _ => self.within(Operator::SortableTime(rules), SqlType::String),
         }
     }
 
@@ -149,8 +154,9 @@ impl Expression {
     }
 
     pub(crate) fn cast_to(self, of: &SqlType) -> Expression {
-        let keeps_values =
-            self.of.is_text() && of.is_text() || of.has_micros() && self.of.declarable() == of.declarable();
+        let keeps_values = self.of.is_text() && of.is_text()
+            || of.has_micros() && self.of.declarable() == of.declarable()
+            || self.of.uncut() == of.uncut();
         if self.of == *of || keeps_values && matches!(self.operator, Operator::Column(_) | Operator::Constant(_)) {
             return Expression { of: of.clone(), ..self };
         }

@@ -41,8 +41,8 @@ impl Expression {
             | Operator::Array
             | Operator::Struct
             | Operator::NullAsFalse
-            | Operator::SortableTime => true,
-            Operator::Cast => is_widening(&self.operands[0].of, &self.of),
+            | Operator::SortableTime(_) => true,
+            Operator::Cast => never_fails(&self.operands[0].of, &self.of),
             Operator::Subquery(result) => !result.can_fail(),
             _ => false,
         };
@@ -138,7 +138,7 @@ impl Expression {
             | Operator::Comparison(_)
             | Operator::Like(_)
             | Operator::Not
-            | Operator::SortableTime => &self.operands,
+            | Operator::SortableTime(_) => &self.operands,
             Operator::Between | Operator::In | Operator::InSorted => &self.operands[..1],
             _ => &[],
         };
@@ -152,7 +152,7 @@ impl Expression {
             (Operator::Column(_), _) => {
                 !self.of.contains(|of| of.has_times() || matches!(of, SqlType::Double | SqlType::Map(..)))
             }
-            (Operator::SortableTime | Operator::IsNull, [value]) if value.column().is_some() => true,
+            (Operator::SortableTime(_) | Operator::IsNull, [value]) if value.column().is_some() => true,
             // The binder has put `SortableTime` around a text that is compared with a time.
             (Operator::Comparison(Comparison::Equal) | Operator::InSorted, [value, items @ ..])
                 if value.column().is_some() && items.iter().all(|item| item.constant().is_some()) =>
@@ -164,6 +164,7 @@ impl Expression {
     }
 }
 
-fn is_widening(from: &SqlType, to: &SqlType) -> bool {
-    *from == SqlType::Null || from.is_text() && to.is_text() || from.is_number() && to.is_number() && from.widens_to(to)
+fn never_fails(from: &SqlType, to: &SqlType) -> bool {
+    let is_wider_number = from.is_number() && to.is_number() && from.widens_to(to);
+    *from == SqlType::Null || from.is_text() && to.is_text() || is_wider_number || to.is_cut() && from.cut() == *to
 }

@@ -4,7 +4,7 @@ use crate::bare::ResultColumn;
 use crate::expression::{EvaluationRules, Expression, SubqueryResult, may_meet};
 use crate::plan::{Grouping, OutputColumn, PlannedSource, QueryPlan};
 use crate::syntax::tree::{JoinKind, RelationKind, Select, SetOperator, SortOrder};
-use crate::types::{Computed, SqlType};
+use crate::types::{Computed, SqlType, TimeRules};
 use ottla_connector::Value;
 use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
@@ -15,6 +15,7 @@ pub(crate) struct FiniteStatement {
     /// The subqueries of its expressions. Each stands behind those that it needs.
     pub(crate) subqueries: Vec<(RowOperator, Arc<SubqueryResult>)>,
     pub(crate) query: FiniteQuery,
+    pub(crate) times: TimeRules,
 }
 
 pub(crate) struct FiniteQuery {

@@ -105,8 +105,8 @@ pub(super) fn connect_schema(of: &SqlType, name: Option<&str>) -> Schema {
         }
         SqlType::Bytes => Schema::of(Type::Bytes),
         SqlType::Date => Logical::Date.into(),
-        SqlType::Time => Logical::Time.into(),
-        SqlType::Timestamp => Logical::Timestamp.into(),
+        SqlType::Time | SqlType::CutTime => Logical::Time.into(),
+        SqlType::Timestamp | SqlType::CutTimestamp => Logical::Timestamp.into(),
         SqlType::MicroTime => Schema { name: Some(MICRO_TIME.into()), ..Schema::of(Type::Int64) },
         SqlType::Instant | SqlType::LocalTimestamp => {
             Schema { name: Some(MICRO_TIMESTAMP.into()), ..Schema::of(Type::Int64) }

@@ -187,9 +187,19 @@ impl PartLayout {
 
     /// Gives the columns the types that a statement can declare.
     pub(crate) fn make_declarable(&mut self) {
+        self.make_storable();
+        self.columns.iter_mut().for_each(|(_, of)| *of = of.declarable());
+    }
+
+    /// Like [`Self::make_declarable`], but times keep their microseconds. A stored query can read such a source.
+    pub(crate) fn make_storable(&mut self) {
         // A `STRING` cannot read the Protobuf message that JSON stands for.
         let is_message = |of: &SqlType| of.has_json() && self.encoding.format == RecordFormat::Protobuf;
-        let declarable = |of: &SqlType| if is_message(of) { SqlType::Struct(Vec::new()) } else { of.declarable() };
+        let declarable = |of: &SqlType| match of {
+            _ if is_message(of) => SqlType::Struct(Vec::new()),
+            _ if of.has_micros() => of.clone(),
+            _ => of.declarable(),
+        };
         self.columns.iter_mut().for_each(|(_, of)| *of = of.with_leaves(&declarable));
     }
 

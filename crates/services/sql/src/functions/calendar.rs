@@ -4,18 +4,20 @@ use super::Arguments;
 use super::FunctionBody::{ByZone, Strict};
 use super::call::outside_calendar;
 use super::times::{now_ms, zone};
-use crate::types::time::{self, DAY_MS, MICROS_PER_MS, micros_in};
-use crate::types::{Computed, SqlType, bad, cast};
+use crate::types::time::{self, CycledTime, DAY_MS, MICROS_PER_MS, micros_at, to_clocks};
+use crate::types::{Computed, SqlType, bad};
 use jiff::Span;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::fmt::strtime::BrokenDownTime;
-use jiff::tz::TimeZone;
+use jiff::tz::{Offset, TimeZone};
 use ottla_connector::Value;
 
 const SECOND: i128 = 1_000_000;
 const MINUTE: i128 = 60 * SECOND;
 const HOUR: i128 = 60 * MINUTE;
 const DAY: i128 = 24 * HOUR;
+/// The seconds from 1970 to 2000.
+const POSTGRES_EPOCH: i32 = 946_684_800;
 
 /// The units of a fixed length, in microseconds.
 const LENGTHS: [(&str, i128); 6] = [
@@ -72,16 +74,16 @@ functions! {
     "AGE" "TIMESTAMP, [TIMESTAMP] -> CALENDAR INTERVAL" "Returns the first time minus the second in years, months and days. With one time, it is today minus that."
         "AGE(DATE '2026-03-01', DATE '2025-01-31')" => r#""1 year 1 mon 1 day""#, Strict(age);
     "TO_DATE" "STRING, STRING -> DATE" "Reads a date with a pattern of PostgreSQL." "TO_DATE('23 Dec 2026', 'DD Mon YYYY')" => r#""2026-12-23""#,
-        Strict(|it| cast(&parsed(it)?, &SqlType::Timestamp, &SqlType::Date));
+        Strict(|it| (parsed(it)?.div_euclid(DAY)).try_into().map(Value::Date).map_err(|_| outside_calendar()));
     "TO_TIMESTAMP" "DOUBLE -> TIMESTAMP | STRING, STRING -> TIMESTAMP" "Returns the timestamp of seconds since 1970, or of a text with such a pattern." "TO_TIMESTAMP(1.5)" => r#""1970-01-01T00:00:01.500""#,
-        Strict(|it| if it.is_null(1) { of_seconds(it) } else { parsed(it) });
+        Strict(|it| it.time_result(Some(if it.is_null(1) { of_seconds(it)? } else { parsed(it)? })));
     "TO_CHAR" "TIMESTAMP, STRING -> STRING" "Writes a timestamp with such a pattern." "TO_CHAR(DATE '2026-12-23', 'Dy, YYYY-MM')"
         => r#""Wed, 2026-12""#, Strict(|it| formatted(it.micros(0), it.text(1)).map(Value::String));
     "TIMEZONE" "STRING, TIMESTAMP -> TIMESTAMP" "Is `time AT TIME ZONE zone`: `FROM_TIME_ZONE` for a local timestamp, and otherwise `AT_TIME_ZONE`."
         "TIMEZONE('-05:00', TIMESTAMPTZ '2026-12-23T12:00Z')" => r#""2026-12-23T07:00:00.000""#, ByZone;
     "AT_TIME_ZONE" "TIMESTAMP, STRING -> LOCAL TIMESTAMP" "Returns what the clocks of a zone show at a time."
         "AT_TIME_ZONE(TIMESTAMP '2026-12-23T12:00', '-05:00')" => r#""2026-12-23T07:00:00.000""#,
-        Strict(|it| it.time_result(to_clocks(it.micros(0), &zone(it, 1)?)));
+        Strict(|it| it.time_result(Some(to_clocks(it.micros(0), &zone(it, 1)?))));
     "FROM_TIME_ZONE" "TIMESTAMP, STRING -> TIMESTAMPTZ" "Returns the time at which the clocks of a zone show a timestamp."
         "FROM_TIME_ZONE(TIMESTAMP '2026-12-23T12:00', '-05:00')" => r#""2026-12-23T17:00:00.000""#, Strict(|it| it.time_result(from_clocks(it.micros(0), &zone(it, 1)?)));
 }
@@ -110,27 +112,23 @@ fn singular(unit: &str) -> String {
     unit.trim_end_matches(['s', 'S']).to_lowercase()
 }
 
-fn in_utc(micros: i128) -> Computed<DateTime> {
-    time::on_clocks(micros, &TimeZone::UTC).ok_or_else(outside_calendar)
+fn in_utc(micros: i128) -> Computed<CycledTime> {
+    CycledTime::of(micros).ok_or_else(outside_calendar)
 }
 
-fn instant(time: DateTime) -> Computed<i128> {
-    micros_in(time, &TimeZone::UTC).ok_or_else(outside_calendar)
-}
-
-pub(super) fn to_clocks(micros: i128, zone: &TimeZone) -> Option<i128> {
-    micros_in(time::on_clocks(micros, zone)?, &TimeZone::UTC)
+fn instant(time: DateTime) -> i128 {
+    micros_at(time, Offset::UTC)
 }
 
 /// As in PostgreSQL, a time that the clocks skip or show twice is the later one.
 fn from_clocks(micros: i128, zone: &TimeZone) -> Option<i128> {
-    Some(zone.to_ambiguous_timestamp(in_utc(micros).ok()?).later().ok()?.as_microsecond().into())
+    CycledTime::of(micros)?.offsets_in(zone).into_iter().map(|offset| micros - offset).max()
 }
 
 fn date_of_parts(arguments: &Arguments<'_>) -> Option<i32> {
     let year = i16::try_from(arguments.integer(0)).ok().filter(|year| *year > 0)?;
     let date = Date::new(year, arguments.integer(1).try_into().ok()?, arguments.integer(2).try_into().ok()?).ok()?;
-    (instant(date.into()).ok()? / DAY).try_into().ok()
+    (instant(date.into()) / DAY).try_into().ok()
 }
 
 /// As in PostgreSQL, a unit within a day keeps the offset of its time, also in an hour that the clocks show twice.
@@ -139,7 +137,7 @@ fn truncated_in_zone(arguments: &Arguments<'_>) -> Computed<Value> {
     if arguments.is_null(2) {
         return arguments.time_result(Some(truncated(unit, micros)?));
     }
-    let local = to_clocks(micros, &zone).ok_or_else(outside_calendar)?;
+    let local = to_clocks(micros, &zone);
     let start = truncated(unit, local)?;
     let is_short = LENGTHS.iter().any(|(name, length)| *name == singular(unit) && *length < DAY);
     arguments.time_result(if is_short { Some(micros - (local - start)) } else { from_clocks(start, &zone) })
@@ -147,30 +145,35 @@ fn truncated_in_zone(arguments: &Arguments<'_>) -> Computed<Value> {
 
 fn truncated(unit: &str, micros: i128) -> Computed<i128> {
     let unit = singular(unit);
-    let date = in_utc(micros)?.date();
+    let time = in_utc(micros)?;
+    let date = time.clocks.date();
     if let Some((_, length)) = LENGTHS.iter().find(|(name, _)| *name == unit) {
         return Ok(micros - micros.rem_euclid(*length));
     }
     let month = match unit.as_str() {
-        "week" => return Ok(instant(date.into())? - DAY * i128::from(date.weekday().to_monday_zero_offset())),
+        "week" => return Ok(time.micros_of(date.into()) - DAY * i128::from(date.weekday().to_monday_zero_offset())),
         "month" => date.month(),
         "quarter" => (date.month() - 1) / 3 * 3 + 1,
         "year" => 1,
         _ => return Err(bad("the unit is second, minute, hour, day, week, month, quarter or year")),
     };
-    instant(Date::new(date.year(), month, 1).map_err(|_| outside_calendar())?.into())
+    Ok(time.micros_of(Date::new(date.year(), month, 1).map_err(|_| outside_calendar())?.into()))
 }
 
-/// For `epoch`, a year has 365.25 days and a month has 30, as in PostgreSQL.
+/// For `epoch`, a year has 365.25 days and a month has 30, as in PostgreSQL. The binder may add the days of an interval
+/// as a third argument.
 fn any_part(arguments: &Arguments<'_>) -> Computed<f64> {
     let (months, rest) = time::interval_parts(arguments.value(1));
     let of = &arguments.site.types[1];
+    let days = arguments.value(2).as_i64().map_or(rest / DAY, i128::from);
     match singular(arguments.text(0)).as_str() {
         _ if of.is_temporal() => part(arguments.text(0), rest, of),
         "year" => Ok((months / 12) as f64),
         "month" => Ok((months % 12) as f64),
         "epoch" => part("epoch", i128::from(months / 12 * 8766 + months % 12 * 720) * HOUR + rest, of),
-        unit => part(unit, rest, of),
+        "day" => Ok(days as f64),
+        "hour" => Ok(((rest - days * DAY) / HOUR) as f64),
+        unit => part(unit, rest - days * DAY, of),
     }
 }
 
@@ -178,8 +181,10 @@ fn any_part(arguments: &Arguments<'_>) -> Computed<f64> {
 fn age(arguments: &Arguments<'_>) -> Computed<Value> {
     let [first, second] = [arguments.micros(0), arguments.micros(1)];
     let [earlier, later] = [first.min(second), first.max(second)];
-    let [start, end] = [in_utc(earlier)?.date(), in_utc(later)?.date()];
-    let mut months = i32::from(end.year() - start.year()) * 12 + i32::from(end.month() - start.month());
+    let times = [in_utc(earlier)?, in_utc(later)?];
+    let [start, end] = times.each_ref().map(|time| time.clocks.date());
+    let mut months = i32::from(end.year() + times[1].years - start.year() - times[0].years) * 12
+        + i32::from(end.month() - start.month());
     let mut rest = i128::from(end.day() - start.day()) * DAY + later.rem_euclid(DAY) - earlier.rem_euclid(DAY);
     if rest < 0 {
         months -= 1;
@@ -205,11 +210,12 @@ fn part(unit: &str, micros: i128, of: &SqlType) -> Computed<f64> {
         _ if !is_instant => {
             return Err(bad(format!("the unit of a value of {of} is epoch, second, minute, hour or day")));
         }
-        unit => of_date(unit, in_utc(micros)?.date())?.into(),
+        unit => of_date(unit, &in_utc(micros)?)?.into(),
     })
 }
 
-fn of_date(unit: &str, date: Date) -> Computed<i16> {
+fn of_date(unit: &str, time: &CycledTime) -> Computed<i16> {
+    let date = time.clocks.date();
     Ok(match unit {
         "day" => date.day().into(),
         "dow" => date.weekday().to_sunday_zero_offset().into(),
@@ -218,7 +224,7 @@ fn of_date(unit: &str, date: Date) -> Computed<i16> {
         "week" => date.iso_week_date().week().into(),
         "month" => date.month().into(),
         "quarter" => ((date.month() + 2) / 3).into(),
-        "year" => date.year(),
+        "year" => date.year() + time.years,
         _ => {
             return Err(bad(
                 "the unit is epoch, second, minute, hour, day, dow, isodow, doy, week, month, quarter or year",
@@ -238,13 +244,19 @@ fn with_months(arguments: &Arguments<'_>) -> Computed<Value> {
 }
 
 pub(super) fn months_later(micros: i128, months: i64) -> Option<i128> {
-    instant(in_utc(micros).ok()?.checked_add(Span::new().try_months(months).ok()?).ok()?).ok()
+    let time = CycledTime::of(micros)?;
+    Some(time.micros_of(time.clocks.checked_add(Span::new().try_months(months).ok()?).ok()?))
 }
 
-fn of_seconds(arguments: &Arguments<'_>) -> Computed<Value> {
-    let ms =
-        Some(arguments.double(0) * 1000.0).filter(|ms| ms.is_finite()).ok_or_else(outside_calendar)?.round() as i64;
-    in_utc(i128::from(ms) * MICROS_PER_MS).map(|_| Value::Timestamp(ms))
+/// PostgreSQL counts from 2000 before it rounds to a microsecond, which decides the last digit.
+fn of_seconds(arguments: &Arguments<'_>) -> Computed<i128> {
+    let seconds = Some(arguments.double(0)).filter(|seconds| seconds.abs() < 1e12).ok_or_else(outside_calendar)?;
+    let micros = if arguments.site.result.has_micros() {
+        ((seconds - f64::from(POSTGRES_EPOCH)) * 1e6).round_ties_even() as i128 + i128::from(POSTGRES_EPOCH) * SECOND
+    } else {
+        (seconds * 1000.0).round() as i128 * MICROS_PER_MS
+    };
+    in_utc(micros).map(|_| micros)
 }
 
 /// A part of a pattern of PostgreSQL.
@@ -275,13 +287,15 @@ fn pattern_parts(mut rest: &str, fits: fn(&str, &str) -> bool) -> Computed<Vec<P
 }
 
 fn formatted(micros: i128, pattern: &str) -> Computed<String> {
-    let time = in_utc(micros)?;
+    let CycledTime { clocks: time, years } = in_utc(micros)?;
     // The case of a name says how it is written, and that of a number means nothing.
     let fits = |rest: &str, name: &str| {
         rest.starts_with(name) || name == name.to_uppercase() && name != "AM" && rest.starts_with(&name.to_lowercase())
     };
     let text = |part| match part {
         PatternPart::Field("Month" | "Day", format) => format!("{:9}", time.strftime(format).to_string()),
+        PatternPart::Field("YYYY", _) if years > 0 => (time.year() + years).to_string(),
+        PatternPart::Field("IYYY", _) if years > 0 => (time.date().iso_week_date().year() + years).to_string(),
         PatternPart::Field(_, format) => time.strftime(format).to_string(),
         PatternPart::Text(text) => text.to_owned(),
     };
@@ -301,7 +315,7 @@ fn reading_format(pattern: &str) -> Computed<String> {
 }
 
 /// As in PostgreSQL, a field that the pattern lacks has its first value, and text behind the pattern is ignored.
-fn parsed(arguments: &Arguments<'_>) -> Computed<Value> {
+fn parsed(arguments: &Arguments<'_>) -> Computed<i128> {
     let format = arguments.compiled(1, reading_format)?;
     let time = || {
         let (fields, _) = BrokenDownTime::parse_prefix(&**format, arguments.text(0).trim_start()).ok()?;
@@ -309,7 +323,7 @@ fn parsed(arguments: &Arguments<'_>) -> Computed<Value> {
             Date::new(fields.year().unwrap_or(1), fields.month().unwrap_or(1), fields.day().unwrap_or(1)).ok()?;
         let date = fields.day_of_year().map_or(Ok(date), |day| date.with().day_of_year(day).build()).ok()?;
         let clock = fields.hour().map_or(Ok(Time::midnight()), |_| fields.to_time()).ok()?;
-        time::instant_in(date.to_datetime(clock), &TimeZone::UTC)
+        Some(instant(date.to_datetime(clock)))
     };
-    time().map(Value::Timestamp).ok_or_else(|| bad("the text does not fit the pattern"))
+    time().ok_or_else(|| bad("the text does not fit the pattern"))
 }

@@ -1,10 +1,10 @@
 //! The patterns of Java's `DateTimeFormatter`, with English names. Unlike `SimpleDateFormat`, a text has to fit exactly.
 
-use crate::types::time::{instant_in, zone};
+use crate::types::time::{CycledTime, MICROS_PER_MS, micros_in, nearest_timestamp, to_clocks, zone};
 use crate::types::{Computed, bad};
-use jiff::civil::{Date, Time};
+use jiff::ZonedDateTime;
+use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, ZonedDateTime};
 
 const LETTERS: &str = "yuYMLdDEaHkKhmsSzZXxV";
 
@@ -46,16 +46,16 @@ impl TimePattern {
     }
 
     pub(super) fn format(&self, micros: i128, zone: &TimeZone) -> Computed<String> {
-        let time = micros.try_into().ok().and_then(|micros| Timestamp::from_microsecond(micros).ok());
-        let time = time.ok_or_else(super::call::outside_calendar)?;
-        Ok(self.text(&time.to_zoned_datetime(zone.clone())))
+        let time = CycledTime::of(to_clocks(micros, zone)).ok_or_else(super::call::outside_calendar)?;
+        Ok(self.text(&time, &nearest_timestamp(micros).to_zoned_datetime(zone.clone())))
     }
 
-    fn text(&self, time: &ZonedDateTime) -> String {
+    /// `zoned` has the offset and the zone of the time.
+    fn text(&self, time: &CycledTime, zoned: &ZonedDateTime) -> String {
         let piece = |piece: &PatternPiece| match piece {
             PatternPiece::Literal(letter) => letter.to_string(),
-            PatternPiece::Field(letter, count) => field_text(time, *letter, *count),
-            PatternPiece::Optional(inner) => inner.text(time),
+            PatternPiece::Field(letter, count) => field_text(time, zoned, *letter, *count),
+            PatternPiece::Optional(inner) => inner.text(time, zoned),
         };
         self.0.iter().map(piece).collect()
     }
@@ -125,13 +125,14 @@ fn is_number(letter: char, count: usize) -> bool {
     "yudDHkKhmsS".contains(letter) || "ML".contains(letter) && count < 3
 }
 
-fn field_text(time: &ZonedDateTime, letter: char, count: usize) -> String {
+fn field_text(time: &CycledTime, zoned: &ZonedDateTime, letter: char, count: usize) -> String {
+    let CycledTime { clocks: time, years } = *time;
     let hour = i16::from(time.hour());
     let number = match letter {
         'y' | 'u' if count == 2 => time.year().rem_euclid(100),
-        'y' | 'u' => time.year(),
+        'y' | 'u' => time.year() + years,
         'Y' if count == 2 => week_year(time).rem_euclid(100),
-        'Y' => week_year(time),
+        'Y' => week_year(time) + years,
         'M' | 'L' if count < 3 => time.month().into(),
         'd' => time.day().into(),
         'D' => time.day_of_year(),
@@ -142,17 +143,18 @@ fn field_text(time: &ZonedDateTime, letter: char, count: usize) -> String {
         'm' => time.minute().into(),
         's' => time.second().into(),
         'S' => return format!("{:0<count$.count$}", format!("{:09}", time.subsec_nanosecond())),
-        'X' if time.offset().is_zero() => return "Z".to_owned(),
-        'X' | 'x' if count == 1 && time.offset().seconds() % 3600 == 0 => {
-            return format!("{:+03}", time.offset().seconds() / 3600);
+        'X' if zoned.offset().is_zero() => return "Z".to_owned(),
+        'X' | 'x' if count == 1 && zoned.offset().seconds() % 3600 == 0 => {
+            return format!("{:+03}", zoned.offset().seconds() / 3600);
         }
+        'z' | 'Z' | 'X' | 'x' | 'V' => return zoned.strftime(word_format(letter, count)).to_string(),
         _ => return time.strftime(word_format(letter, count)).to_string(),
     };
     format!("{number:0count$}")
 }
 
 /// Returns the year of the Saturday that ends the week, as Java does in the USA.
-fn week_year(time: &ZonedDateTime) -> i16 {
+fn week_year(time: DateTime) -> i16 {
     time.year() + i16::from(time.month() == 12 && time.day() + 6 - time.weekday().to_sunday_zero_offset() > 31)
 }
 
@@ -219,7 +221,7 @@ impl ParsedFields<'_> {
         let date = self.day_of_year.map_or(Ok(date), |day| date.with().day_of_year(day).build()).ok()?;
         let hour = if self.is_afternoon && self.hour < 12 { self.hour + 12 } else { self.hour };
         let time = Time::new(hour, self.minute, self.second, self.nanosecond).ok()?;
-        instant_in(date.to_datetime(time), self.zone.as_ref().unwrap_or(zone))
+        micros_in(date.to_datetime(time), self.zone.as_ref().unwrap_or(zone)).div_euclid(MICROS_PER_MS).try_into().ok()
     }
 }
 

@@ -1,10 +1,9 @@
 //! Functions of dates, times and timestamps. Without the name of a zone, they use UTC.
 
 use super::FunctionBody::Strict;
-use super::calendar::to_clocks;
 use super::call::outside_calendar;
 use super::{Arguments, TimePattern};
-use crate::types::time::{self, DAY_MS, MICROS_PER_MS, micros_in};
+use crate::types::time::{self, CycledTime, DAY_MS, MICROS_PER_MS, to_clocks};
 use crate::types::{Computed, SqlType, bad};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -99,6 +98,6 @@ fn shifted(arguments: &Arguments<'_>, direction: i64) -> Computed<Value> {
 
 fn converted(arguments: &Arguments<'_>) -> Computed<Value> {
     let (from, to) = (zone(arguments, 1)?, zone(arguments, 2)?);
-    let instant = time::on_clocks(arguments.micros(0), &TimeZone::UTC).and_then(|time| micros_in(time, &from));
-    arguments.time_result(instant.and_then(|micros| to_clocks(micros, &to)))
+    let instant = CycledTime::of(arguments.micros(0)).map(|time| arguments.micros(0) - time.offsets_in(&from)[0]);
+    arguments.time_result(instant.map(|micros| to_clocks(micros, &to)))
 }

@@ -19,5 +19,5 @@ pub(crate) use gaps::{GapRule, HistoryGaps};
 pub(crate) use grouping::{Grouping, group_keys};
 pub(crate) use joins::{JoinMethod, JoinSide, KeyPlacement, PlannedJoin};
 pub(crate) use outputs::{OutputColumn, Projector};
-pub(crate) use planner::{QueryPlan, check_running, check_single_row, plan, plan_by};
+pub(crate) use planner::{QueryPlan, check_running, check_single_row, plan_by};
 pub(crate) use sources::{PlannedSource, Purpose, SourceField, reachable_columns};

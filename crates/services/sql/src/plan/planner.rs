@@ -10,7 +10,7 @@ use crate::error::{Checked, Span, SqlError};
 use crate::expression::{Binder, BindingRules, ColumnScope, Expression, Operator, ScopeColumn};
 use crate::settings::{NULLS, QuerySettings, SUM_TYPE};
 use crate::syntax::tree::{Emit, RelationKind, Select, TermForm, WindowShape};
-use crate::types::{NamedTypes, SqlType};
+use crate::types::{NamedTypes, SqlType, TimeRules};
 use ottla_connector::Value;
 
 #[derive(Clone, PartialEq, Debug)]
@@ -42,18 +42,7 @@ pub(crate) fn check_running(select: &Select) -> Checked<()> {
     select.finite_clause().map_or(Ok(()), |(clause, remedy)| Err(SqlError::needs_end(select.span, clause, remedy)))
 }
 
-pub(crate) fn plan(
-    select: &Select,
-    relations: Vec<Relation>,
-    types: &NamedTypes,
-    purpose: Purpose,
-    settings: &QuerySettings,
-) -> Checked<QueryPlan> {
-    let rules = BindingRules { is_transient: purpose == Purpose::Bare, ..BindingRules::default() };
-    plan_by(select, relations, types, rules, settings)
-}
-
-/// Like [`plan`], with the rules that no setting decides.
+/// Plans a query that the operators of a stream compute. The settings complete the rules.
 pub(crate) fn plan_by(
     select: &Select,
     relations: Vec<Relation>,
@@ -88,7 +77,7 @@ pub(crate) fn plan_by(
     plan.new_key = new_key(select, &mut binder, &mut projector, &records)?;
     plan.outputs = projector.outputs;
     if purpose == Purpose::Stored {
-        plan.take_keys(select, records)?;
+        plan.take_keys(select, records, rules.times)?;
     }
     plan.check(select, purpose)?;
     if purpose == Purpose::Bare {
@@ -98,10 +87,19 @@ pub(crate) fn plan_by(
     plan.drop_unused_fields(purpose);
     plan.extract_calls()?;
     if let Some(grouping) = &mut plan.grouping {
+        if purpose == Purpose::Stored && rules.times == TimeRules::Exact {
+            grouping.keys.iter_mut().for_each(cut_to_stored);
+        }
         grouping.has_member_rows &=
             grouping.aggregates.iter().filter_map(Expression::site).any(|site| site.counts_members());
     }
     Ok(plan)
+}
+
+fn cut_to_stored(key: &mut Expression) {
+    if key.of.contains(SqlType::has_micros) {
+        *key = key.clone().cast_to(&key.of.cut());
+    }
 }
 
 impl QueryPlan {
@@ -148,15 +146,26 @@ impl QueryPlan {
     }
 
     /// Returns whether any clause reads the clock.
-    pub(crate) fn reads_clock(mut self) -> bool {
-        let is_clock = |part: &Expression| {
+    pub(crate) fn reads_clock(self) -> bool {
+        self.has_part(&|part| {
             let name = part.site().map(|site| site.function.name);
             part.operands.is_empty() && matches!(name, Some("NOW" | "UNIX_TIMESTAMP" | "UNIX_DATE"))
-        };
-        let is_in_input = self.of_input_rows().any(|expression| expression.find(&is_clock).is_some());
-        let aggregates = self.grouping.iter().flat_map(|grouping| &grouping.aggregates);
-        let mut others = self.outputs.iter().map(|output| &output.value).chain(&self.having).chain(aggregates);
-        is_in_input || others.any(|expression| expression.find(&is_clock).is_some())
+        })
+    }
+
+    /// Returns whether it may compute other rows under [`TimeRules::Coarse`].
+    pub(crate) fn needs_exact_times(self) -> bool {
+        self.has_part(&|part| {
+            let is_part = part.site().is_some_and(|site| site.function.name == "DATE_PART");
+            part.of.contains(SqlType::has_micros) || is_part && !part.operands[1].of.is_temporal()
+        })
+    }
+
+    fn has_part(mut self, is_wanted: &dyn Fn(&Expression) -> bool) -> bool {
+        let is_in_input = self.of_input_rows().any(|expression| expression.find(is_wanted).is_some());
+        let calls = self.grouping.iter().flat_map(|grouping| &grouping.aggregates).chain(&self.exploded);
+        let mut others = self.outputs.iter().map(|output| &output.value).chain(&self.having).chain(calls);
+        is_in_input || others.any(|expression| expression.find(is_wanted).is_some())
     }
 
     /// Plans only `FROM`, and returns its names. [`QueryPlan::with_fields`] completes the plan.
@@ -191,14 +200,14 @@ impl QueryPlan {
         let mut relations = relations.into_iter();
         let first =
             relations.next().ok_or_else(|| select.span.error("the query lacks the definition of its source"))?;
-        let mut sources = vec![PlannedSource::add(scope, &select.from, first)?];
+        let mut sources = vec![PlannedSource::add(scope, &select.from, first, rules)?];
         let mut records = JoinedRecords::of_source(&sources, 0, scope);
         let mut joins = Vec::new();
         for (clause, relation) in select.joins.iter().zip(relations) {
             if sources.iter().any(|source| source.relation.topic == relation.topic) {
                 return Err(clause.source.name.span.unsupported("a join of a topic with itself"));
             }
-            sources.push(PlannedSource::add(scope, &clause.source, relation)?);
+            sources.push(PlannedSource::add(scope, &clause.source, relation, rules)?);
             joins.push(records.join(clause, &mut sources, scope, &mut Binder::new(scope, types, rules))?);
         }
         let is_stream =
@@ -229,7 +238,7 @@ impl QueryPlan {
     }
 
     /// Moves the outputs that are the key of the result to [`QueryPlan::keys`].
-    fn take_keys(&mut self, select: &Select, records: JoinedRecords) -> Checked<()> {
+    fn take_keys(&mut self, select: &Select, records: JoinedRecords, times: TimeRules) -> Checked<()> {
         let source = &self.sources[0].relation;
         if self.keeps_source_key() && source.is_key_implicit {
             self.keys = source.key.columns.clone();
@@ -250,6 +259,7 @@ impl QueryPlan {
                 "a column by which the last join is made, or ROWKEY after a FULL join or one on expressions".to_owned()
             }
         };
+        let mut values = Vec::new();
         for equal in chosen.map_or(records.keys, |keys| keys.iter().map(|key| vec![key.clone()]).collect()) {
             let at = equal.iter().find_map(|key| self.outputs.iter().position(|output| output.value == *key));
             let missing = || {
@@ -257,6 +267,13 @@ impl QueryPlan {
             };
             let OutputColumn { name, value } = self.outputs.remove(at.ok_or_else(missing)?);
             self.keys.push((name, value.of.declarable()));
+            values.push(value);
+        }
+        // The key of a result has ms. That of a group is cut after the outputs have found it.
+        let is_finer = values.iter().any(|value| value.of.contains(SqlType::has_micros));
+        if is_finer && times == TimeRules::Exact && self.kind() == RelationKind::Stream {
+            values.iter_mut().for_each(cut_to_stored);
+            self.new_key = Some(values);
         }
         Ok(())
     }
@@ -362,6 +379,12 @@ pub(crate) fn check_single_row(expression: &Expression) -> Checked<()> {
 fn add_join_key(scope: &mut ColumnScope, plan: &QueryPlan, records: &mut JoinedRecords) {
     let last = plan.joins.iter().rfind(|join| join.method != JoinMethod::ForeignKey);
     let Some(last) = last else { return };
+    // A column still names the key if the join has cut its time.
+    for key in records.keys.iter_mut().flatten() {
+        if key.operator == Operator::Cast && key.of.is_cut() && key.operands[0].of.has_micros() {
+            *key = key.operands[0].clone();
+        }
+    }
     if let [equal] = &mut records.keys[..] {
         equal.retain(|key| scope.columns.iter().any(|column| column.value == *key));
     }

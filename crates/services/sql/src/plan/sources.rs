@@ -2,10 +2,10 @@
 
 use crate::catalog::{PSEUDO_COLUMNS, Relation};
 use crate::error::{Checked, Span};
-use crate::expression::{ColumnScope, Expression, Operator, ScopeColumn};
+use crate::expression::{BindingRules, ColumnScope, Expression, Operator, ScopeColumn};
 use crate::formats::RecordFormat;
 use crate::syntax::tree::{RelationKind, SourceName};
-use crate::types::SqlType;
+use crate::types::{SqlType, TimeRules};
 use ottla_connector::Value;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -54,7 +54,12 @@ pub(crate) struct PlannedSource {
 
 impl PlannedSource {
     /// Adds the columns of a source to a scope. The row of a join has the fields of all sources, one behind the other.
-    pub(crate) fn add(scope: &mut ColumnScope, name: &SourceName, relation: Relation) -> Checked<PlannedSource> {
+    pub(crate) fn add(
+        scope: &mut ColumnScope,
+        name: &SourceName,
+        relation: Relation,
+        rules: BindingRules<'_>,
+    ) -> Checked<PlannedSource> {
         let own = name.alias.as_ref().map_or_else(|| last_segment(&relation.name), |alias| alias.name());
         let source = Some(scope.add_source(own, name.name.span)?);
         scope.declared.extend(source.filter(|_| !relation.is_undeclared()));
@@ -66,6 +71,9 @@ impl PlannedSource {
                 SourceField::Value(_) | SourceField::Header(_) => true,
                 _ => false,
             };
+            // A stored query reads the key of any topic in ms.
+            let may_cut = !relation.is_undeclared() || !rules.is_transient && matches!(field, SourceField::Key(_));
+            let of = if may_cut && rules.times == TimeRules::Exact { with_cut_times(&of) } else { of };
             let column = ScopeColumn { source, name, value: scope.next_position(of), is_listed };
             let is_fallback = matches!(field, SourceField::ValueText | SourceField::HeaderTexts);
             if is_fallback { &mut scope.fallbacks } else { &mut scope.columns }.push(column);
@@ -143,6 +151,10 @@ pub(crate) fn reachable_columns(relation: &Relation) -> Vec<(String, SqlType, St
         }
     }
     all
+}
+
+fn with_cut_times(of: &SqlType) -> SqlType {
+    of.with_leaves(&|leaf| if leaf.has_micros() { leaf.clone() } else { leaf.cut() })
 }
 
 /// The columns of the topic `shop.orders` are qualified by `orders`.

@@ -5,6 +5,7 @@ use super::planner::QueryPlan;
 use crate::error::Checked;
 use crate::expression::Binder;
 use crate::syntax::tree::RelationKind;
+use crate::types::TimeRules;
 
 impl QueryPlan {
     /// Only a bare query has inferred texts, so no join depends on the partition of a key. A table keeps the key of its records.
@@ -15,7 +16,11 @@ impl QueryPlan {
             join.left.has_key = false;
             if matches!(join.method, JoinMethod::Streams(_)) {
                 join.right.has_key = false;
-                join.left.keys.iter_mut().chain(&mut join.right.keys).for_each(|key| *key = key.clone().sortable());
+                join.left
+                    .keys
+                    .iter_mut()
+                    .chain(&mut join.right.keys)
+                    .for_each(|key| *key = key.clone().sortable(TimeRules::Exact));
             }
         }
     }
@@ -26,7 +31,7 @@ impl QueryPlan {
         for key in &mut grouping.keys {
             let is_text = key.of.has_times();
             shown.push((key.clone(), if is_text { binder.first_spelling(key.clone())? } else { key.clone() }));
-            *key = key.clone().sortable();
+            *key = key.clone().sortable(TimeRules::Exact);
         }
         for expression in self.outputs.iter_mut().map(|output| &mut output.value).chain(&mut self.having) {
             expression.replace(&mut |part| {

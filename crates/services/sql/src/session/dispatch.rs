@@ -14,6 +14,7 @@ use crate::settings::{MEMORY, QuerySettings};
 use crate::syntax::Statement;
 use crate::syntax::tree::StatementTree;
 use crate::topology::ColumnMasks;
+use crate::types::TimeRules;
 use ottla_client::Client;
 use ottla_client::admin::Operation;
 use ottla_schema::client::RegistryClient;
@@ -154,6 +155,7 @@ impl SqlSession {
             topics: &self.topics,
             schemas: &*self.topics.schemas,
             has_narrow_sums: false,
+            times: TimeRules::Exact,
         }
     }
 

@@ -1,7 +1,9 @@
 //! The class of connectors that runs stored queries.
 
 use super::follower::CatalogReaders;
-use super::query::{CONNECTOR_CLASS, HAVING_REPLACED, INPUT_DELAY, STATEMENTS, StoredQuery, VERSION, VIEW};
+use super::query::{
+    CONNECTOR_CLASS, HAVING_REPLACED, INPUT_DELAY, SOURCE_TYPES, STATEMENTS, StoredQuery, VERSION, VIEW,
+};
 use super::task::QueryApplication;
 use super::view::ViewApplication;
 use crate::view::ViewClock;
@@ -25,6 +27,7 @@ const ROWS: &[Setting] = &[
         .doc("Whether the result may have rows that have passed another `HAVING`. `OR REPLACE` writes it."),
     Setting::new(VIEW, Kind::String, "")
         .doc("For a materialized view, its sources, its result and the start of its computation as JSON. `CREATE` and `REFRESH` write it."),
+    Setting::new(SOURCE_TYPES, Kind::String, "").doc("The exact types of the sources' columns as JSON. `CREATE … AS` writes it."),
     REGISTRY_URL,
 ];
 

@@ -10,7 +10,7 @@ use crate::settings::{self, QuerySettings};
 use crate::syntax::tree::{Select, StatementTree};
 use crate::syntax::{parse, quoted_name};
 use crate::topology::{Surroundings, TaskAdditions, stored_topology};
-use crate::types::{NamedTypes, SqlType};
+use crate::types::{NamedTypes, SqlType, TimeRules};
 use crate::view::{ViewClock, ViewEngine, ViewPlan, ViewRows, ViewStore};
 use ottla_connector::{Done, Fault, Properties};
 use ottla_streams::{Decision, Topology};
@@ -21,8 +21,10 @@ pub const CONNECTOR_CLASS: &str = "SqlQuery";
 
 /// Says how the statements are planned, and which stores, topics and bytes their state has.
 pub(super) const VERSION: &str = "sql.version";
-/// The version of a new query.
+/// The version of a new query, unless it needs [`VERSION_WITH_EXACT_TIMES`].
 pub(crate) const NEWEST_VERSION: u8 = VERSION_WITH_PROGRESS;
+/// Like [`VERSION_WITH_PROGRESS`], with [`TimeRules::Exact`].
+const VERSION_WITH_EXACT_TIMES: u8 = 6;
 /// The version of a view, which no earlier release takes for another query.
 const VERSION_OF_VIEWS: u8 = 5;
 /// Before it, a query may run on a worker that knows neither a progress topic nor stamps in Base64,
@@ -34,6 +36,7 @@ pub(super) const VERSION_WITH_TIMELY_JOINS: u8 = 3;
 pub(super) const VERSION_WITH_STAMPS: u8 = 2;
 pub(super) const STATEMENTS: &str = "sql.statements";
 pub(super) const VIEW: &str = "sql.view";
+pub(super) const SOURCE_TYPES: &str = "sql.source.types";
 pub(super) const INPUT_DELAY: &str = "sql.input.delay.ms";
 pub(super) const HAVING_REPLACED: &str = "sql.having.replaced";
 
@@ -82,6 +85,11 @@ impl StoredQuery {
         let text = |json: serde_json::Value| json.to_string().replace('$', "\\u0024");
         let statements = text(statements.into());
         let view = self.view.as_ref().map(|view| text(serde_json::json!(view))).unwrap_or_default();
+        let types_of = |source: &Relation| Vec::from_iter(source.value.columns.iter().map(|(_, of)| of.clone()));
+        let source_types = match self.version {
+            VERSION_WITH_EXACT_TIMES => text(serde_json::json!(Vec::from_iter(self.sources.iter().map(types_of)))),
+            _ => String::new(),
+        };
         let topics: Vec<&str> = self.sources.iter().map(|source| source.topic.as_str()).collect();
         let version = self.version.to_string();
         let own = [
@@ -90,6 +98,7 @@ impl StoredQuery {
             (VERSION, &version),
             (STATEMENTS, &statements),
             (VIEW, &view),
+            (SOURCE_TYPES, &source_types),
         ];
         let of_worker = OF_WORKER.map(|row| (row.name, self.settings.text(row)));
         let delay = if self.input_delay_ms > 0 { self.input_delay_ms.to_string() } else { String::new() };
@@ -103,7 +112,7 @@ impl StoredQuery {
 
     pub(crate) fn of_config(config: &Properties) -> Checked<StoredQuery> {
         let setting = |name: &str| config.get(name).map_or("", |value| value.trim());
-        let Ok(version @ 1..=VERSION_OF_VIEWS) = setting(VERSION).parse() else {
+        let Ok(version @ 1..=VERSION_WITH_EXACT_TIMES) = setting(VERSION).parse() else {
             return Err(SqlError::new(format!(
                 "{VERSION}={} is unknown to this release; upgrade it",
                 setting(VERSION)
@@ -116,6 +125,10 @@ impl StoredQuery {
         let mut query =
             StoredQuery::of_script(&statements.join(";\n"), setting("name"), view).map_err(|why| damaged(&why))?;
         query.version = version.max(VERSION_WITH_STAMPS);
+        if version == VERSION_WITH_EXACT_TIMES {
+            let misfit = || SqlError::new(format!("{SOURCE_TYPES} does not fit the sources in {STATEMENTS}"));
+            query.set_source_types(setting(SOURCE_TYPES)).ok_or_else(misfit)?;
+        }
         query.is_having_replaced = setting(HAVING_REPLACED).eq_ignore_ascii_case("true");
         if !setting(INPUT_DELAY).is_empty() {
             query.input_delay_ms =
@@ -170,6 +183,42 @@ impl StoredQuery {
         Err(SqlError::new("it must have the definitions of the sources and of the target, and then a SELECT"))
     }
 
+    /// Gives the value columns of the sources their microseconds, which no statement can declare.
+    fn set_source_types(&mut self, json: &str) -> Option<()> {
+        let all = serde_json::from_str::<Vec<Vec<SqlType>>>(json).ok().filter(|all| all.len() == self.sources.len())?;
+        for (source, types) in self.sources.iter_mut().zip(all) {
+            let columns = &mut source.value.columns;
+            if !types.iter().map(SqlType::declarable).eq(columns.iter().map(|(_, of)| of.declarable())) {
+                return None;
+            }
+            columns.iter_mut().zip(types).for_each(|((_, of), exact)| *of = exact);
+        }
+        Some(())
+    }
+
+    /// Returns a new query with these rules. If its rows do not depend on them, it gets the version that more releases can run.
+    pub(crate) fn with_times(mut self, times: TimeRules) -> Checked<StoredQuery> {
+        self.version = VERSION_WITH_EXACT_TIMES;
+        if times == TimeRules::Coarse || !self.unfitted_plan()?.needs_exact_times() {
+            self.version = NEWEST_VERSION;
+            self.sources.iter_mut().for_each(|source| source.value.make_declarable());
+        }
+        Ok(self)
+    }
+
+    pub(crate) fn times(&self) -> TimeRules {
+        match &self.view {
+            Some(view) => view.times(),
+            None if self.version == VERSION_WITH_EXACT_TIMES => TimeRules::Exact,
+            None => TimeRules::Coarse,
+        }
+    }
+
+    /// Returns whether a query with [`TimeRules::Exact`] has the layout of this one's state.
+    pub(crate) fn admits_exact_times(&self) -> bool {
+        self.version >= VERSION_WITH_PROGRESS
+    }
+
     pub(crate) fn with_view(self, view: ViewDefinition) -> StoredQuery {
         StoredQuery { view: Some(view), version: VERSION_OF_VIEWS, ..self }
     }
@@ -177,7 +226,7 @@ impl StoredQuery {
     /// Returns whether a connector with this config runs the query as it is.
     pub(crate) fn is_run_by(&self, config: &serde_json::Value) -> bool {
         let own = self.config();
-        [STATEMENTS, VIEW].iter().all(|name| config[*name].as_str() == own.get(*name).map(String::as_str))
+        [STATEMENTS, VIEW, SOURCE_TYPES].iter().all(|name| config[*name].as_str() == own.get(*name).map(String::as_str))
     }
 
     pub(crate) fn view_plan(&self, clock: ViewClock) -> Checked<ViewPlan> {
@@ -210,8 +259,11 @@ impl StoredQuery {
         if self.view.is_some() {
             return Err(SqlError::new(format!("{} is a view, which has no topology", self.target.name)));
         }
-        let rules =
-            BindingRules { admits_mixed_json: self.version < VERSION_WITH_TIMELY_JOINS, ..BindingRules::default() };
+        let rules = BindingRules {
+            admits_mixed_json: self.version < VERSION_WITH_TIMELY_JOINS,
+            times: self.times(),
+            ..BindingRules::default()
+        };
         let mut plan = plan_by(&self.select, self.sources.clone(), &self.types, rules, &self.settings)?;
         plan.has_timely_foreign_joins = self.version >= VERSION_WITH_TIMELY_JOINS;
         if let Some(grouping) = &mut plan.grouping {

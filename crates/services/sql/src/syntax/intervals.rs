@@ -2,7 +2,7 @@
 
 use super::parser::SqlParser;
 use super::tokens::TokenKind;
-use super::tree::TermForm;
+use super::tree::{IntervalLiteral, TermForm};
 use crate::error::Checked;
 
 /// The spellings of each unit, with its months and its ms.
@@ -11,12 +11,14 @@ const UNITS: [(&[&str], i32, i64); 9] = [
     (&["second", "sec", "s"], 0, 1000),
     (&["minute", "min", "m"], 0, 60_000),
     (&["hour", "hr", "h"], 0, 3_600_000),
-    (&["day", "d"], 0, 86_400_000),
+    (&["day", "d"], 0, DAY_MS),
     (&["week", "w"], 0, 604_800_000),
     (&["month", "mon"], 1, 0),
     (&["quarter"], 3, 0),
     (&["year", "yr", "y"], 12, 0),
 ];
+
+const DAY_MS: i64 = 86_400_000;
 
 /// No part of an interval is longer, so that its ms are exact in a double.
 const COUNT_MAX: f64 = 1e15;
@@ -28,9 +30,9 @@ fn unit(word: &str) -> Option<(i32, i64)> {
     find(&word).or_else(|| find(word.strip_suffix('s')?))
 }
 
-/// Returns the months and the ms of a text such as `1 day 2.5 hours`, `5m` or `01:30:00`.
-pub(crate) fn read_interval(text: &str) -> Option<(i32, i64)> {
-    let mut total = (0_i32, 0_i64);
+/// Reads a text such as `1 day 2.5 hours`, `5m` or `01:30:00`.
+pub(crate) fn read_interval(text: &str) -> Option<IntervalLiteral> {
+    let mut total = IntervalLiteral::default();
     let mut rest = Some(text.trim()).filter(|text| !text.is_empty())?;
     while !rest.is_empty() {
         let (number, behind) =
@@ -38,7 +40,12 @@ pub(crate) fn read_interval(text: &str) -> Option<(i32, i64)> {
         let behind = behind.trim_start();
         let (word, behind) = behind.split_at(behind.find(|it: char| !it.is_alphabetic()).unwrap_or(behind.len()));
         let (months, ms) = if word.is_empty() { (0, clock_ms(number)?) } else { scaled(number, unit(word)?)? };
-        total = (total.0.checked_add(months)?, total.1.checked_add(ms)?);
+        let counts_days = unit(word).is_some_and(|(_, unit_ms)| unit_ms >= DAY_MS);
+        total = IntervalLiteral {
+            months: total.months.checked_add(months)?,
+            days: total.days.checked_add(if counts_days { ms / DAY_MS } else { 0 })?,
+            ms: total.ms.checked_add(ms)?,
+        };
         rest = behind.trim_start();
     }
     Some(total)
@@ -74,6 +81,6 @@ impl SqlParser<'_> {
             self.advance();
         }
         let wrong = || self.since(start).error("this is no interval, such as '5 minutes' or '1 day 12 hours'");
-        read_interval(&text).map(|(months, ms)| TermForm::Interval { months, ms }).ok_or_else(wrong)
+        read_interval(&text).map(TermForm::Interval).ok_or_else(wrong)
     }
 }

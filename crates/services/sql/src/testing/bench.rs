@@ -11,7 +11,7 @@ use crate::stored::{QueryChains, SourceOrigin, StoredQuery, TableHistories, grou
 use crate::syntax::Statement;
 use crate::syntax::tree::{Identifier, RelationKind, RowSyntax, StatementTree};
 use crate::topology::{RecordReader, RecordWriter, SourceRow, SqlRow, record_failure};
-use crate::types::{SqlType, is_same};
+use crate::types::{SqlType, TimeRules, is_same};
 use bytes::Bytes;
 use ottla_connector::Value;
 use ottla_streams::{Decision, Headers, InProcess, MemoryCluster, RawRecord, Record, StreamsError, TestSettings};
@@ -108,6 +108,7 @@ impl TestBench {
             topics: &self.topics,
             schemas: &*self.schemas,
             has_narrow_sums: false,
+            times: TimeRules::Exact,
         }
     }
 
@@ -290,7 +291,8 @@ impl TestBench {
 
     /// Compares the columns that the assertion names with those of the next record.
     fn assert(&mut self, row: &RowSyntax, is_deletion: bool) -> Checked<()> {
-        let relation = self.catalog.relation(&row.target)?.declarable();
+        let mut relation = self.catalog.relation(&row.target)?.storable();
+        relation.value.make_declarable();
         let GivenRow { key, value, bounds, time } = given_row(row, &relation, &self.catalog.types())?;
         let found =
             self.next_row(&relation)?.ok_or_else(|| SqlError::new(format!("{} has no further record", row.target)))?;

@@ -25,6 +25,8 @@ mod script;
 #[cfg(test)]
 mod selects;
 #[cfg(test)]
+mod times;
+#[cfg(test)]
 mod view_judge;
 mod views;
 

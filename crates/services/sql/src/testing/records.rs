@@ -26,7 +26,7 @@ impl TestBench {
             .unwrap();
     }
 
-    fn shown(&self, select: &str) -> String {
+    pub(super) fn shown(&self, select: &str) -> String {
         self.select(select).map_or_else(|error| error.to_string(), |result| lines(&result).join(", "))
     }
 }

@@ -72,11 +72,13 @@ pub(crate) fn parse_as(text: &str, to: &SqlType) -> Computed<Value> {
             trimmed.parse::<Decimal>().ok().map(|it| decimal::fit(&it, *precision, *scale)).transpose()?
         }
         SqlType::Date => time::parse_date(trimmed).map(Value::Date),
-        SqlType::Time | SqlType::MicroTime => time::parse_time(trimmed).and_then(|micros| time::of_micros(micros, to)),
-        SqlType::Timestamp | SqlType::Instant | SqlType::LocalTimestamp => {
+        SqlType::Time | SqlType::MicroTime | SqlType::CutTime => {
+            time::parse_time(trimmed).and_then(|micros| time::of_micros(micros, to))
+        }
+        SqlType::Timestamp | SqlType::Instant | SqlType::LocalTimestamp | SqlType::CutTimestamp => {
             time::parse_micros(trimmed).and_then(|micros| time::of_micros(micros, to))
         }
-        SqlType::Interval => read_interval(trimmed).filter(|(months, _)| *months == 0).map(|(_, ms)| Value::Int64(ms)),
+        SqlType::Interval => read_interval(trimmed).filter(|it| it.months == 0).map(|it| Value::Int64(it.ms)),
         SqlType::Null
         | SqlType::CalendarInterval
         | SqlType::Bytes

@@ -1,7 +1,7 @@
 //! The order and the equality of values, also of numbers and times with different types.
 
 use super::time::{micros, sortable_time};
-use super::{as_double, decimal};
+use super::{TimeRules, as_double, decimal};
 use ottla_connector::Value;
 use ottla_connector::data::date::instant;
 use std::cmp::Ordering;
@@ -51,6 +51,6 @@ fn sorted(entries: &[(Value, Value)]) -> Vec<Value> {
 /// Like [`compare`], but texts that are times of ISO 8601 have the order of those times.
 pub(crate) fn compare_by_time(left: &Value, right: &Value) -> Ordering {
     let (Value::String(left), Value::String(right)) = (left, right) else { return compare(left, right) };
-    let [own, other] = [left, right].map(|text| sortable_time(text));
+    let [own, other] = [left, right].map(|text| sortable_time(text, TimeRules::Exact));
     own.as_ref().unwrap_or(left).cmp(other.as_ref().unwrap_or(right))
 }

@@ -8,6 +8,7 @@ mod row_key;
 mod sql_type;
 mod text;
 pub(crate) mod time;
+mod time_rules;
 
 pub(crate) use arithmetic::{arithmetic_type, as_double, calculate, negate};
 pub(crate) use cast::{can_cast, cast, parse_as};
@@ -15,6 +16,7 @@ pub(crate) use compare::{compare, compare_by_time, compare_rows, is_same};
 pub(crate) use row_key::{GroupKey, RowKey, compare_sorted, row_bytes};
 pub use sql_type::SqlType;
 pub(crate) use sql_type::{NamedTypes, cast_target, first_repeated, names_json, refuse_json_parts};
+pub(crate) use time_rules::{COARSE_MS_MAX, TimeRules};
 
 use ottla_connector::data::BadRecord;
 

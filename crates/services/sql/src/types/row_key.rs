@@ -1,7 +1,7 @@
 //! Rows as the keys of maps and in the order of `ORDER BY`.
 
 use super::time::sortable_time;
-use super::{SqlType, as_double, compare, compare_by_time, compare_rows, is_same};
+use super::{SqlType, TimeRules, as_double, compare, compare_by_time, compare_rows, is_same};
 use crate::syntax::tree::SortOrder;
 use ottla_connector::Value;
 use std::cmp::Ordering;
@@ -92,7 +92,7 @@ impl GroupKey {
 impl Hash for GroupKey {
     fn hash<H: Hasher>(&self, state: &mut H) {
         for (at, value) in self.values.iter().enumerate() {
-            match value.as_str().filter(|_| self.has_times(at)).and_then(sortable_time) {
+            match value.as_str().filter(|_| self.has_times(at)).and_then(|text| sortable_time(text, TimeRules::Exact)) {
                 Some(time) => time.hash(state),
                 None => hash_value(value, state),
             }

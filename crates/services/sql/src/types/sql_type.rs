@@ -97,6 +97,11 @@ pub enum SqlType {
     Array(Box<SqlType>),
     Map(Box<SqlType>, Box<SqlType>),
     Struct(Vec<(String, SqlType)>),
+    /// A [`SqlType::Timestamp`] from a declared or stored column, which may have cut microseconds off. A finer time that meets it
+    /// is cut too, so that a time equals its own copy. Only expressions have this type, and no relation does.
+    CutTimestamp,
+    /// The same for a [`SqlType::Time`].
+    CutTime,
 }
 
 impl SqlType {
@@ -131,7 +136,7 @@ impl SqlType {
     }
 
     pub(crate) fn is_time_of_day(&self) -> bool {
-        matches!(self, SqlType::Time | SqlType::MicroTime)
+        matches!(self, SqlType::Time | SqlType::MicroTime | SqlType::CutTime)
     }
 
     /// Returns whether it is a time that keeps microseconds.
@@ -141,7 +146,25 @@ impl SqlType {
 
     /// Returns whether the type is a timestamp, with or without a zone.
     pub fn is_timestamp(&self) -> bool {
-        matches!(self, SqlType::Timestamp | SqlType::Instant | SqlType::LocalTimestamp)
+        matches!(self, SqlType::Timestamp | SqlType::Instant | SqlType::LocalTimestamp | SqlType::CutTimestamp)
+    }
+
+    pub(crate) fn is_cut(&self) -> bool {
+        matches!(self, SqlType::CutTimestamp | SqlType::CutTime)
+    }
+
+    /// Returns the type that its times have after they are cut to a ms.
+    pub(crate) fn cut(&self) -> SqlType {
+        self.with_leaves(&|leaf| match leaf {
+            _ if leaf.is_timestamp() => SqlType::CutTimestamp,
+            _ if leaf.is_time_of_day() => SqlType::CutTime,
+            other => other.clone(),
+        })
+    }
+
+    /// Returns the type with the same values whose times cut no others.
+    pub(crate) fn uncut(&self) -> SqlType {
+        self.with_leaves(&|leaf| if leaf.is_cut() { leaf.declarable() } else { leaf.clone() })
     }
 
     /// Returns whether the values are ms that may have a fraction.
@@ -181,7 +204,7 @@ impl SqlType {
         self.with_leaves(&|leaf| match leaf {
             _ if leaf.is_text() => SqlType::String,
             _ if leaf.is_timestamp() => SqlType::Timestamp,
-            SqlType::MicroTime => SqlType::Time,
+            _ if leaf.is_time_of_day() => SqlType::Time,
             SqlType::CalendarInterval => SqlType::Interval,
             other => other.clone(),
         })
@@ -257,7 +280,7 @@ impl SqlType {
         *parts_left > 0 && depth < DEPTH_MAX && self.parts().into_iter().all(|part| part.fits(depth + 1, parts_left))
     }
 
-    /// Returns the narrowest type that holds the values of both types.
+    /// Returns the narrowest type that holds the values of both types. Beside a cut time, that is a cut time.
     pub(crate) fn common(&self, other: &SqlType) -> Option<SqlType> {
         use SqlType::{Array, BigInt, CalendarInterval, Date, Double, Integer, Interval, Json, Map, Null, Struct};
         Some(match (self, other) {
@@ -266,6 +289,7 @@ impl SqlType {
             (Integer, BigInt) | (BigInt, Integer) => BigInt,
             (Double, number) | (number, Double) if number.is_number() => Double,
             (Date, time) | (time, Date) if time.is_timestamp() => time.clone(),
+            _ if (self.is_cut() || other.is_cut()) && self.cut() == other.cut() => self.cut(),
             _ if self.is_timestamp() && other.is_timestamp() => SqlType::Instant,
             _ if self.is_time_of_day() && other.is_time_of_day() => SqlType::MicroTime,
             (Interval, CalendarInterval) | (CalendarInterval, Interval) => CalendarInterval,

@@ -3,17 +3,22 @@
 //! The value of a timestamp, a time of day or an interval counts ms. One with a fraction of a ms is a decimal with three places, so each time
 //! has one value, and a time without such a fraction has the value that topics and stores hold.
 
-use super::SqlType;
 use super::decimal::{self, Rounding};
-use jiff::Timestamp;
+use super::{COARSE_MS_MAX, SqlType, TimeRules};
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::{Offset, TimeZone};
 use ottla_connector::Value;
 use ottla_connector::data::Decimal;
 use ottla_connector::data::date::instant;
+use ottla_schema::value::calendar;
 
 pub(crate) const DAY_MS: i64 = 86_400_000;
 pub(crate) const MICROS_PER_MS: i128 = 1000;
+const NANOS_PER_MICRO: i128 = 1000;
+/// The calendar repeats every 400 years.
+const CYCLE_MS: i64 = 146_097 * DAY_MS;
+/// The ms of the years 10000 to 99999. A zone or an interval moves the last day of 9999 there.
+const FIVE_DIGIT_YEARS: std::ops::Range<i64> = 253_402_300_800_000..253_402_300_800_000 + 225 * CYCLE_MS;
 
 /// Returns the microseconds of an interval, or those since 1970 of a date or a timestamp.
 pub(crate) fn micros(value: &Value) -> Option<i128> {
@@ -33,7 +38,7 @@ pub(crate) fn of_micros(micros: i128, of: &SqlType) -> Option<Value> {
     let micros = if of.is_time_of_day() { micros.rem_euclid(i128::from(DAY_MS) * MICROS_PER_MS) } else { micros };
     let ms = i64::try_from(micros.div_euclid(MICROS_PER_MS)).ok()?;
     Some(match of {
-        _ if micros % MICROS_PER_MS != 0 && !matches!(of, SqlType::Timestamp | SqlType::Time) => {
+        _ if micros % MICROS_PER_MS != 0 && !matches!(of, SqlType::Timestamp | SqlType::Time) && !of.is_cut() => {
             Decimal::new(micros, 3).into()
         }
         _ if of.is_time_of_day() => Value::Time(ms.try_into().ok()?),
@@ -58,9 +63,44 @@ pub(crate) fn interval_length(value: &Value) -> i128 {
     i128::from(months) * i128::from(30 * DAY_MS) * MICROS_PER_MS + rest
 }
 
-/// Returns the time on the clocks of a zone.
-pub(crate) fn on_clocks(micros: i128, zone: &TimeZone) -> Option<DateTime> {
-    Some(zone.to_datetime(Timestamp::from_microsecond(micros.try_into().ok()?).ok()?))
+/// A date and a time in UTC. A zone or an interval can move the last day of 9999 out of the calendar,
+/// so a late time is computed one cycle earlier, where all days and weekdays are the same.
+pub(crate) struct CycledTime {
+    pub(crate) clocks: DateTime,
+    /// What has to be added to the year of `clocks`.
+    pub(crate) years: i16,
+}
+
+impl CycledTime {
+    pub(crate) fn of(micros: i128) -> Option<CycledTime> {
+        let years = if micros >= i128::from(FIVE_DIGIT_YEARS.start - CYCLE_MS) * MICROS_PER_MS { 400 } else { 0 };
+        let clocks = calendar::clocks_at((micros - cycle_micros(years)).checked_mul(NANOS_PER_MICRO)?, Offset::UTC)?;
+        Some(CycledTime { clocks, years })
+    }
+
+    /// Returns the microseconds since 1970 of a time in UTC that was computed from `clocks`.
+    pub(crate) fn micros_of(&self, computed: DateTime) -> i128 {
+        micros_at(computed, Offset::UTC) + cycle_micros(self.years)
+    }
+
+    /// Returns the offsets of a zone before and after this time on its clocks, in microseconds.
+    pub(crate) fn offsets_in(&self, zone: &TimeZone) -> [i128; 2] {
+        calendar::offsets_around(self.clocks, zone).map(|offset| offset.duration_since(Offset::UTC).as_micros())
+    }
+}
+
+fn cycle_micros(years: i16) -> i128 {
+    i128::from(years / 400) * i128::from(CYCLE_MS) * MICROS_PER_MS
+}
+
+/// Returns an instant of `jiff` at which each zone has the same offset as at this time.
+pub(crate) fn nearest_timestamp(micros: i128) -> jiff::Timestamp {
+    calendar::nearest_timestamp(micros.saturating_mul(NANOS_PER_MICRO))
+}
+
+/// Returns what the clocks of a zone show at a time, as if that were a time in UTC.
+pub(crate) fn to_clocks(micros: i128, zone: &TimeZone) -> i128 {
+    micros + zone.to_offset(nearest_timestamp(micros)).duration_since(Offset::UTC).as_micros()
 }
 
 /// Reads `UTC`, a name such as `Europe/Berlin`, or an offset such as `+02:00`, `-0800` or `GMT+2`.
@@ -79,14 +119,14 @@ pub(crate) fn zone(name: &str) -> Option<TimeZone> {
     Offset::from_seconds(if offset.starts_with('-') { -seconds } else { seconds }).ok().map(TimeZone::fixed)
 }
 
-/// Returns the microseconds since 1970 of a time on the clocks of a zone.
-pub(crate) fn micros_in(time: DateTime, zone: &TimeZone) -> Option<i128> {
-    Some(zone.to_timestamp(time).ok()?.as_nanosecond().div_euclid(1000))
+/// Returns the microseconds since 1970 of a date and a time at an offset.
+pub(crate) fn micros_at(time: DateTime, offset: Offset) -> i128 {
+    calendar::nanos_at(time, offset).div_euclid(NANOS_PER_MICRO)
 }
 
-/// Like [`micros_in`], in ms.
-pub(crate) fn instant_in(time: DateTime, zone: &TimeZone) -> Option<i64> {
-    micros_in(time, zone)?.div_euclid(MICROS_PER_MS).try_into().ok()
+/// Like [`micros_at`], on the clocks of a zone. As in Java, a time that they skip or show twice has the earlier offset.
+pub(crate) fn micros_in(time: DateTime, zone: &TimeZone) -> i128 {
+    micros_at(time, calendar::offsets_around(time, zone)[0])
 }
 
 /// Reads `2026-12-23T03:57:00.000+01:00`. Parts may be left out from the right, and a space may stand for the `T`.
@@ -95,7 +135,8 @@ pub(crate) fn parse_micros(text: &str) -> Option<i128> {
     let (time, offset) = rest.split_at(rest.find(['+', '-', 'Z']).unwrap_or(rest.len()));
     let zone = if offset.is_empty() { TimeZone::UTC } else { zone(offset)? };
     let time = if time.is_empty() { Time::midnight() } else { clock_time(time.trim_end())? };
-    micros_in(calendar_date(date)?.to_datetime(time), &zone)
+    let (date, cycles_ms) = calendar_date(date)?;
+    Some(micros_in(date.to_datetime(time), &zone) + i128::from(cycles_ms) * MICROS_PER_MS)
 }
 
 /// Like [`parse_micros`], in ms.
@@ -105,7 +146,9 @@ pub(crate) fn parse_timestamp(text: &str) -> Option<i64> {
 
 /// Returns the days since 1970.
 pub(crate) fn parse_date(text: &str) -> Option<i32> {
-    i32::try_from(instant_in(calendar_date(text)?.into(), &TimeZone::UTC)? / DAY_MS).ok()
+    let (date, cycles_ms) = calendar_date(text)?;
+    i32::try_from((micros_at(date.into(), Offset::UTC) / MICROS_PER_MS + i128::from(cycles_ms)) / i128::from(DAY_MS))
+        .ok()
 }
 
 /// Returns the microseconds since midnight.
@@ -113,20 +156,34 @@ pub(crate) fn parse_time(text: &str) -> Option<i128> {
     Some(clock_time(text)?.duration_since(Time::midnight()).as_micros())
 }
 
-fn calendar_date(text: &str) -> Option<Date> {
+/// Returns a date, and the ms of the whole cycles that a year of five digits lies behind it.
+fn calendar_date(text: &str) -> Option<(Date, i64)> {
     let mut parts = text.splitn(3, '-');
-    let year = parts.next().filter(|year| year.len() == 4)?.parse().ok()?;
+    let digits = parts.next()?;
+    let year: i64 = digits.parse().ok()?;
+    let cycles = match digits.len() {
+        4 => 0,
+        5 if year >= 10_000 && text.contains('-') => year / 400,
+        _ => return None,
+    };
     let mut next = || parts.next().map_or(Some(1), |part| part.parse().ok());
-    Date::new(year, next()?, next()?).ok()
+    Some((Date::new((year - 400 * cycles).try_into().ok()?, next()?, next()?).ok()?, cycles * CYCLE_MS))
 }
 
 fn clock_time(text: &str) -> Option<Time> {
     Some(text).filter(|text| text.bytes().all(|byte| byte.is_ascii_digit() || b":.".contains(&byte)))?.parse().ok()
 }
 
-/// A time beyond the year 9999 is shown as its number.
+/// A time beyond the year 99999 is shown as its number.
 fn formatted(ms: i64, pattern: &str) -> String {
-    Timestamp::from_millisecond(ms).map_or_else(|_| ms.to_string(), |time| time.strftime(pattern).to_string())
+    let cycles = if FIVE_DIGIT_YEARS.contains(&ms) { ms / CYCLE_MS } else { 0 };
+    match calendar::utc_of_ms(ms - cycles * CYCLE_MS) {
+        Some(time) if cycles == 0 => time.strftime(pattern).to_string(),
+        Some(time) => {
+            time.strftime(&pattern.replace("%Y", &(i64::from(time.year()) + 400 * cycles).to_string())).to_string()
+        }
+        None => ms.to_string(),
+    }
 }
 
 pub(crate) fn timestamp_text(ms: i64) -> String {
@@ -173,10 +230,12 @@ pub(crate) fn calendar_interval_text(value: &Value) -> String {
 }
 
 /// Returns a text in which a date or a timestamp of ISO 8601 sorts by its time, or None if the text is neither.
-pub(crate) fn sortable_time(text: &str) -> Option<String> {
+pub(crate) fn sortable_time(text: &str, rules: TimeRules) -> Option<String> {
     let [_, _, _, _, b'-', _, _, b'-', _, _, rest @ ..] = text.as_bytes() else { return None };
-    let ms = parse_timestamp(text)?;
+    let ms = parse_timestamp(text).filter(|ms| rules == TimeRules::Exact || *ms <= COARSE_MS_MAX)?;
     let fraction = rest.iter().skip_while(|byte| **byte != b'.').skip(1).take_while(|byte| byte.is_ascii_digit());
     let finer: String = fraction.skip(3).map(|digit| char::from(*digit)).collect();
-    Some(timestamp_text(ms) + finer.trim_end_matches('0'))
+    let sortable = timestamp_text(ms) + finer.trim_end_matches('0');
+    // An offset can move a time into the year 10000, whose first digit would sort first.
+    Some(if FIVE_DIGIT_YEARS.contains(&ms) { format!("9999~{sortable}") } else { sortable })
 }

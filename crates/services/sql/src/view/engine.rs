@@ -91,14 +91,14 @@ impl<S: ViewStore + 'static> ViewEngine<S> {
         schemas: Arc<dyn SchemaStore>,
         rows: ViewRows<S>,
     ) -> Done<ViewEngine<S>> {
-        let ViewPlan { mut nodes, root, scans, columns, keys, .. } = plan;
+        let ViewPlan { mut nodes, root, scans, columns, keys, times, .. } = plan;
         let result = ResultRows::new(target, &columns, keys.first().is_some_and(|key| key.is_empty()), &*schemas)?;
         let position = nodes.len();
         nodes[root].readers.push((position, 0));
         nodes.push(OperatorNode { operator: Box::new(result), readers: Vec::new() });
         let surroundings = Surroundings { schemas, masks: None, is_lenient: settings.is(&ERRORS_AS_NULL, "true") };
         let partition_bytes_max = settings.number(&MEMORY).try_into().unwrap_or(usize::MAX);
-        Ok(ViewEngine { nodes, scans, rules: StepRules { surroundings, partition_bytes_max }, rows })
+        Ok(ViewEngine { nodes, scans, rules: StepRules { surroundings, partition_bytes_max, times }, rows })
     }
 
     fn each_operator(&mut self, mut call: impl FnMut(&mut dyn ViewOperator, &mut Downstream<'_>) -> Done) -> Done {

@@ -5,7 +5,7 @@ use super::planner::FinitePlanner;
 use crate::bare::ResultColumn;
 use crate::catalog::Relation;
 use crate::error::{Checked, Span, SqlError};
-use crate::expression::{Binder, ColumnScope, Expression, Operator, ScopeColumn};
+use crate::expression::{Binder, BindingRules, ColumnScope, Expression, Operator, ScopeColumn};
 use crate::finite::operators::{FiniteQuery, RowOperator, TopicScan};
 use crate::plan::{PlannedSource, Purpose, QueryPlan, SourceField, check_single_row};
 use crate::syntax::tree::{Comparison, Identifier, JoinClause, JoinKind, RelationKind, Select, SourceName, SourceRows};
@@ -112,7 +112,7 @@ impl FinitePlanner<'_> {
                 None => {
                     let relation = self.relation(&source.name)?;
                     let is_present = source.is_present || self.definer.is_hidden_table(&relation.topic);
-                    of_topic(relation, &SourceName { is_present, ..source.clone() }, scope)?
+                    of_topic(relation, &SourceName { is_present, ..source.clone() }, scope, self.rules())?
                 }
             },
         }))
@@ -142,7 +142,7 @@ impl FinitePlanner<'_> {
             scope.columns.insert(0, ScopeColumn { source: None, name: side.name, value: value.clone(), is_listed });
         }
         let operator = Operator::Comparison(Comparison::Equal);
-        let operands = [own, other].map(Expression::sortable).into();
+        let operands = [own, other].map(|side| side.sortable(self.definer.times())).into();
         Ok(Expression { operator, operands, of: SqlType::Boolean, span: name.span })
     }
 }
@@ -222,12 +222,17 @@ fn unnested(
 }
 
 /// The present table of a database's changes has the columns of `after`.
-fn of_topic(relation: Relation, source: &SourceName, scope: &mut ColumnScope) -> Checked<RowOperator> {
+fn of_topic(
+    relation: Relation,
+    source: &SourceName,
+    scope: &mut ColumnScope,
+    rules: BindingRules<'_>,
+) -> Checked<RowOperator> {
     let position = |wanted: &str| relation.value.columns.iter().position(|(name, _)| name == wanted);
     let after = position("after")
         .filter(|_| source.is_present && relation.is_undeclared() && position("before").and(position("op")).is_some());
     let Some((at, whole @ SqlType::Struct(fields))) = after.map(|at| (at, &relation.value.columns[at].1)) else {
-        let mut planned = PlannedSource::add(scope, source, relation)?;
+        let mut planned = PlannedSource::add(scope, source, relation, rules)?;
         planned.keep_fields(|_| true, Purpose::Bare);
         planned.needs_key = true;
         return Ok(RowOperator::Scan(TopicScan::of(planned).into()));

@@ -69,7 +69,7 @@ impl ResultOrder {
             if select.distinct.as_ref().is_some_and(Vec::is_empty) && outputs.iter().all(|output| output.value != key) {
                 return Err(term.span.error("with DISTINCT, each key of ORDER BY must be selected"));
             }
-            let value = if keys.len() < select.order_by.len() { key.sortable() } else { key };
+            let value = if keys.len() < select.order_by.len() { key.sortable(binder.rules.times) } else { key };
             keys.push(OutputColumn { name: String::new(), value });
         }
         Ok(ResultOrder::by(select, keys))

@@ -10,7 +10,7 @@ use crate::finite::rewrite::rewritten;
 use crate::plan::QueryPlan;
 use crate::settings::{NULLS, QuerySettings};
 use crate::syntax::tree::{Identifier, Select, SetOperator};
-use crate::types::NamedTypes;
+use crate::types::{NamedTypes, SqlType, TimeRules};
 use ottla_connector::Value;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -27,6 +27,8 @@ pub(crate) trait QuerySources {
     fn types(&self) -> NamedTypes;
 
     fn settings(&self) -> &QuerySettings;
+
+    fn times(&self) -> TimeRules;
 
     /// Adds the times at which the tables of a join lack changes.
     fn with_gaps(&self, plan: QueryPlan, _: &Select) -> QueryPlan {
@@ -100,6 +102,7 @@ impl<'a> FinitePlanner<'a> {
         Ok(FiniteStatement {
             query: FiniteQuery { rows: (self.rewrite)(query.rows), ..query },
             subqueries: subqueries.collect(),
+            times: self.definer.times(),
         })
     }
 
@@ -132,6 +135,7 @@ impl<'a> FinitePlanner<'a> {
             has_wide_sums: true,
             has_ksqldb_nulls,
             admits_mixed_json: false,
+            times: self.definer.times(),
             now: Some(&self.now),
             finite: Some(self),
             uses: self.uses,
@@ -205,7 +209,11 @@ impl<'a> FinitePlanner<'a> {
             }
             for (ResultColumn { name, of }, other) in columns.iter_mut().zip(&query.columns) {
                 let misfit = || select.span.error(format!("the column {name} is {} here, and {of} before", other.of));
-                *of = of.common(&other.of).ok_or_else(misfit)?;
+                // `UNION ALL` compares no rows, so each keeps its microseconds.
+                let is_finer = [&*of, &other.of].iter().any(|it| it.contains(SqlType::has_micros));
+                let keeps_all = is_finer && others.iter().all(|(operator, _)| *operator == SetOperator::UnionAll);
+                let common = if keeps_all { of.uncut().common(&other.of.uncut()) } else { of.common(&other.of) };
+                *of = common.ok_or_else(misfit)?;
             }
             parts.push((*operator, query));
         }

@@ -50,7 +50,8 @@ impl SubqueryPlanner for FinitePlanner<'_> {
             return self.of_aggregates(block, &usage, wanted);
         }
         let outputs = block.values[block.order.keys.len()..].iter().map(|output| output.value.as_column(0));
-        let pairs = wanted.into_iter().zip(outputs).map(|(value, member)| value.compared_with(member));
+        let pairs =
+            wanted.into_iter().zip(outputs).map(|(value, member)| value.compared_with(member, self.definer.times()));
         let pairs = pairs.collect::<Checked<_>>()?;
         self.lookup(block, usage, pairs, of)
     }
@@ -148,7 +149,8 @@ impl FinitePlanner<'_> {
             SubqueryUse::Exists => has_row,
             SubqueryUse::Any(comparison) => {
                 let compared = |(value, member): (Expression, Expression)| {
-                    let (operator, operands) = (Operator::Comparison(*comparison), value.compared_with(member)?.into());
+                    let (operator, operands) =
+                        (Operator::Comparison(*comparison), value.compared_with(member, self.definer.times())?.into());
                     Ok(Expression { operator, operands, of: SqlType::Boolean, span })
                 };
                 all_of(

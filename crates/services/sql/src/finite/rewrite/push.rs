@@ -154,7 +154,8 @@ fn confined(mut scan: TopicScan, conditions: &[PushedCondition]) -> TopicScan {
 
 fn is_partitioned_by(call: &Expression, column: usize) -> bool {
     let Operator::Over(_, clause) = &call.operator else { return false };
-    let plain =
-        |key: &Expression| if key.operator == Operator::SortableTime { key.operands[0].column() } else { key.column() };
+    let plain = |key: &Expression| {
+        if matches!(key.operator, Operator::SortableTime(_)) { key.operands[0].column() } else { key.column() }
+    };
     call.operands[..clause.partition_keys].iter().any(|key| plain(key) == Some(column))
 }

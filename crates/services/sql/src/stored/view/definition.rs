@@ -5,7 +5,7 @@ use crate::error::{Checked, SqlError};
 use crate::finite::{FinitePlanner, QuerySources};
 use crate::settings::QuerySettings;
 use crate::syntax::tree::{Identifier, Select};
-use crate::types::NamedTypes;
+use crate::types::{NamedTypes, TimeRules};
 use crate::view::{ViewClock, ViewPlan};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -19,6 +19,9 @@ pub(crate) struct ViewDefinition {
     pub(crate) computation: i64,
     /// Where the computation begins in each topic.
     pub(crate) origins: BTreeMap<String, SourceOrigin>,
+    /// Whether the computation has [`TimeRules::Exact`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_exact_times: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
@@ -59,6 +62,10 @@ impl QuerySources for StoredSources<'_> {
     fn settings(&self) -> &QuerySettings {
         self.settings
     }
+
+    fn times(&self) -> TimeRules {
+        self.view.times()
+    }
 }
 
 impl SourceOrigin {
@@ -82,6 +89,10 @@ impl SourceOrigin {
 }
 
 impl ViewDefinition {
+    pub(crate) fn times(&self) -> TimeRules {
+        if self.has_exact_times { TimeRules::Exact } else { TimeRules::Coarse }
+    }
+
     /// Returns each of its sources once.
     pub(crate) fn relations(&self) -> Vec<Relation> {
         BTreeMap::from_iter(self.sources.iter().map(|(.., it)| (&it.name, it.clone()))).into_values().collect()

@@ -58,6 +58,14 @@ pub(crate) enum TypeSyntax {
     Struct(Vec<(Identifier, TypeSyntax)>),
 }
 
+#[derive(Clone, Copy, PartialEq, Default, Debug)]
+pub(crate) struct IntervalLiteral {
+    pub(crate) months: i32,
+    /// The part of `ms` that was written as days or weeks.
+    pub(crate) days: i64,
+    pub(crate) ms: i64,
+}
+
 /// An expression before its names and types are known.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Term {
@@ -87,10 +95,7 @@ pub(crate) enum TermForm {
     /// `operand::type`, which rounds where `CAST` cuts a fraction off.
     RoundingCast(TypeSyntax),
     /// `INTERVAL '1 month 2 hours'`.
-    Interval {
-        months: i32,
-        ms: i64,
-    },
+    Interval(IntervalLiteral),
     /// `a || b`.
     Concatenation,
     /// `operand -> 'name'`, or with the flag `operand ->> 'name'`, whose result is a text.

@@ -5,9 +5,9 @@ use super::flow::Downstream;
 use crate::expression::Expression;
 use crate::functions::{Aggregator, COUNT, CallSite, FunctionBody};
 use crate::syntax::tree::{Arithmetic, SortOrder};
-use crate::types::{Computed, SqlType, as_double, calculate, decimal, row_bytes};
+use crate::types::{Computed, SqlType, TimeRules, as_double, calculate, decimal, row_bytes};
 use crate::view::planted::ViewBug;
-use crate::view::state::{RowBag, WeightedRow, damaged, grouped, sorted};
+use crate::view::state::{RowBag, WeightedRow, damaged, grouped_by_time, sorted};
 use ottla_connector::{Done, Value};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -70,7 +70,10 @@ fn method_of(call: &Expression, site: &CallSite, aggregator: &Aggregator) -> Agg
     let by_last = |is_descending| vec![SortOrder { is_descending, has_nulls_first: true }];
     let (arguments, keys) = call.operands.split_at(call.operands.len() - site.modifiers.order.len());
     let count = site.wanted().unwrap_or(1);
-    let is_sorted_whole = arguments.iter().all(|it| keys.contains(it) || keys.contains(&it.clone().sortable()));
+    let is_sorted = |it: &Expression, times| keys.contains(&it.clone().sortable(times));
+    let is_sorted_whole = arguments
+        .iter()
+        .all(|it| keys.contains(it) || is_sorted(it, TimeRules::Exact) || is_sorted(it, TimeRules::Coarse));
     let (orders, arrival, count) = match site.function.name {
         "SUM" if call.of == SqlType::Double => return AggregateMethod::Moments(MomentUse::Sum),
         "SUM" | "COUNT" | "COUNT_DISTINCT" | "GROUPING" => return AggregateMethod::Total,
@@ -181,7 +184,7 @@ impl ViewAggregate {
             }
             ranking.admit(row, winners);
         } else if self.is_distinct {
-            let key = prefix(&grouped(arguments, &self.types));
+            let key = prefix(&grouped_by_time(arguments, &self.types, out.rules.times));
             let is_known = !self.retracts && out.state.count(&key)? > 0;
             let before = if is_known { 1 } else { out.state.add_count(&key, weight)? };
             weight = i64::from(before + weight > 0) - i64::from(before > 0);
@@ -235,7 +238,7 @@ impl ViewAggregate {
         {
             let mut row = entry.row;
             if self.is_distinct {
-                row.weight = seen.insert(grouped(&row.values, &self.types)).into();
+                row.weight = seen.insert(grouped_by_time(&row.values, &self.types, out.rules.times)).into();
             }
             let copies = usize::try_from(row.weight).unwrap_or(usize::MAX).min(missing);
             missing -= copies;

@@ -4,7 +4,7 @@ use crate::bare::FetchedRecord;
 use crate::expression::{EvaluationRules, Expression};
 use crate::settings::MEMORY;
 use crate::topology::Surroundings;
-use crate::types::Computed;
+use crate::types::{Computed, TimeRules};
 use crate::view::planted::ViewBug;
 use crate::view::state::{StateMap, ViewState, WeightedRow};
 use ottla_connector::data::BadRecord;
@@ -60,6 +60,7 @@ pub(in crate::view) struct StepEnd {
 }
 
 pub(in crate::view) struct StepRules {
+    pub(in crate::view) times: TimeRules,
     pub(in crate::view) surroundings: Surroundings,
     /// The memory for the rows of one group or partition that are computed together.
     pub(in crate::view) partition_bytes_max: usize,

@@ -9,7 +9,7 @@ use crate::finite::{rollup_levels, subtotal_keys};
 use crate::plan::Grouping;
 use crate::types::{Computed, SqlType, bad, row_bytes};
 use crate::view::planted::ViewBug;
-use crate::view::state::{RowBag, StateMap, WeightedRow, damaged, grouped};
+use crate::view::state::{RowBag, StateMap, WeightedRow, damaged, grouped_by_time};
 use foldhash::HashMap;
 use ottla_connector::{Done, Value};
 use std::collections::hash_map::Entry;
@@ -71,7 +71,7 @@ impl GroupOperator {
 
     /// Adds a change to a group. Its operands stand behind the keys.
     fn add(&mut self, key: &[Value], operands: &[Value], change: &WeightedRow, out: &mut Downstream<'_>) -> Done {
-        let mut touched = match self.touched.entry(grouped(key, &self.types)) {
+        let mut touched = match self.touched.entry(grouped_by_time(key, &self.types, out.rules.times)) {
             Entry::Occupied(known) => known,
             Entry::Vacant(new) => {
                 let stored = out.state.values(&self.map.key(&[new.key()]))?;

@@ -17,7 +17,7 @@ impl ViewOperator for JoinOperator {
     fn take(&mut self, side: usize, change: WeightedRow, out: &mut Downstream<'_>) -> Done {
         let weight = change.weight;
         let key = match self.join.key(side, &change.values, out.evaluation()) {
-            Ok(Some(key)) => grouped(&key, &[]),
+            Ok(Some(key)) => grouped(&key),
             Ok(None) => return self.pad(side, &change, weight, out),
             Err(why) => return out.fail(&why, weight),
         };

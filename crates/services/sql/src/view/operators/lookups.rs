@@ -55,11 +55,11 @@ impl LookupOperator {
 
     fn probe_key(&self, operands: &[Value]) -> Vec<u8> {
         let (key, wanted) = operands.split_at(self.subquery.keys);
-        self.map.part(PROBES).key(&[&grouped(key, &[]), &[completeness(wanted)], &grouped(wanted, &[])])
+        self.map.part(PROBES).key(&[&grouped(key), &[completeness(wanted)], &grouped(wanted)])
     }
 
     fn outer_rows(&self, operands: &[Value]) -> RowBag {
-        RowBag(self.map.part(OUTER_ROWS).key(&[&grouped(operands, &[])]))
+        RowBag(self.map.part(OUTER_ROWS).key(&[&grouped(operands)]))
     }
 
     /// The member that decides a comparison comes first.
@@ -90,7 +90,7 @@ impl LookupOperator {
 
     fn take_member(&mut self, change: WeightedRow, out: &mut Downstream<'_>) -> Done {
         let (key, member) = change.values.split_at(self.subquery.keys);
-        let key = grouped(key, &[]);
+        let key = grouped(key);
         let probes = self.map.part(PROBES);
         let is_exact = completeness(member) == COMPLETE || ViewBug::IgnoredNullMember.is_planted();
         let doubted = if self.is_membership() && is_exact {
@@ -109,7 +109,7 @@ impl LookupOperator {
     /// Computes the subquery as a `SELECT` does, from the few members that decide it.
     fn outcome(&self, operands: &[Value], out: &Downstream<'_>) -> Done<Value> {
         let (key, wanted) = operands.split_at(self.subquery.keys);
-        let members = RowBag(self.map.part(MEMBERS).key(&[&grouped(key, &[])]));
+        let members = RowBag(self.map.part(MEMBERS).key(&[&grouped(key)]));
         let is_comparison = matches!(self.subquery.usage, SubqueryUse::Any(_));
         let complete = match completeness(wanted) {
             COMPLETE if self.is_membership() => (members.within(&self.sort_key(wanted)), 1),

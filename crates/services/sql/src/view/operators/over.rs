@@ -63,7 +63,7 @@ impl ViewOperator for OverOperator {
         match operands.collect::<Computed<Vec<_>>>() {
             Ok(operands) => {
                 self.bytes += change.bytes();
-                let prefix = self.map.key(&[&grouped(&operands[0][..self.partition_keys], &[])]);
+                let prefix = self.map.key(&[&grouped(&operands[0][..self.partition_keys])]);
                 self.changes.entry(prefix).or_default().push(change);
                 Ok(())
             }

@@ -63,7 +63,7 @@ impl ViewOperator for StreamScan {
             other => return Ok(other.map(drop)),
         };
         let position = [input.stamp, input.record.partition.into(), input.record.offset];
-        let order = if self.keeps_order { grouped(&position.map(Value::Int64), &[]) } else { Vec::new() };
+        let order = if self.keeps_order { grouped(&position.map(Value::Int64)) } else { Vec::new() };
         out.emit(WeightedRow { values, order, weight: 1 }).map(Ok)
     }
 }
@@ -89,7 +89,7 @@ impl TableScan {
         position: &[Value],
         out: &mut Downstream<'_>,
     ) -> Done {
-        let mut order = grouped(key, &[]);
+        let mut order = grouped(key);
         let key = self.map.key(&[&order]);
         let (known, old) = match out.state.values(&key)?.map(TableScan::parts).transpose()? {
             Some((known, old)) => (Some(known), Some(old)),
@@ -120,7 +120,7 @@ impl KeyedScan for TableScan {
         // Without its value, a record has a key even if that value cannot be read.
         let input = InputRecord { record: FetchedRecord { value: &None, ..input.record }, stamp: input.stamp };
         if let Ok(SourceRow { key: SqlRow::Values(key), .. }) = self.source.read(&input, out)? {
-            self.confirmed.insert(self.map.key(&[&grouped(&key, &[])]), Some(Vec::new()));
+            self.confirmed.insert(self.map.key(&[&grouped(&key)]), Some(Vec::new()));
         }
         if self.confirmed.bytes() > out.state.bytes_max { self.confirmed.store(out.state) } else { Ok(()) }
     }

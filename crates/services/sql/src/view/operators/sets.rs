@@ -4,7 +4,7 @@ use super::flow::{Downstream, ViewOperator};
 use crate::syntax::tree::SetOperator;
 use crate::types::SqlType;
 use crate::view::planted::ViewBug;
-use crate::view::state::{StateMap, WeightedRow, damaged, grouped};
+use crate::view::state::{StateMap, WeightedRow, damaged, grouped_by_time};
 use ottla_connector::{Done, Value};
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ impl ViewOperator for SetOperation {
         if ViewBug::LastingExclusion.is_planted() && self.operators[input] == SetOperator::Except && change.weight < 0 {
             return Ok(());
         }
-        let order = grouped(&change.values, &self.types);
+        let order = grouped_by_time(&change.values, &self.types, out.rules.times);
         let key = self.map.key(&[&order]);
         let inputs = self.operators.len();
         let mut entry =

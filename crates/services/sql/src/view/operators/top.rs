@@ -5,7 +5,7 @@ use crate::expression::Expression;
 use crate::syntax::tree::SortOrder;
 use crate::types::SqlType;
 use crate::view::planted::ViewBug;
-use crate::view::state::{BagEntry, RowBag, StateMap, WeightedRow, grouped, sorted};
+use crate::view::state::{BagEntry, RowBag, StateMap, WeightedRow, grouped_by_time, sorted};
 use ottla_connector::{Done, Value};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -103,7 +103,7 @@ impl ViewOperator for TopOperator {
             Err(why) => return out.fail(&why, change.weight),
         };
         let (partition, sort) = keys.split_at(keys.len() - rule.orders.len());
-        let bag = RowBag(self.map.key(&[&grouped(partition, &rule.types)]));
+        let bag = RowBag(self.map.key(&[&grouped_by_time(partition, &rule.types, out.rules.times)]));
         let entry = bag.entry(&sorted(sort, &rule.orders), change);
         let touched = match self.touched.entry(bag.0.clone()) {
             Entry::Occupied(known) => known.into_mut(),

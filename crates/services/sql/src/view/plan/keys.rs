@@ -26,7 +26,7 @@ pub(super) fn column_of(key: &Expression) -> Option<usize> {
 
 /// Returns the column whose equal values are also equal for a partition with this key.
 pub(super) fn source_of(key: &Expression) -> Option<usize> {
-    if key.operator == Operator::SortableTime { column_of(&key.operands[0]) } else { column_of(key) }
+    if matches!(key.operator, Operator::SortableTime(_)) { column_of(&key.operands[0]) } else { column_of(key) }
 }
 
 impl UniqueKeys {

@@ -9,7 +9,7 @@ use crate::error::{Checked, SqlError};
 use crate::finite::{FiniteStatement, RowOperator, TopicScan};
 use crate::plan::SourceField;
 use crate::syntax::tree::SetOperator;
-use crate::types::SqlType;
+use crate::types::{SqlType, TimeRules};
 use crate::view::operators::{OneRow, OperatorNode, SetOperation, StreamScan, TableScan, UnionAll, ViewClock};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,6 +20,7 @@ pub(crate) struct ViewPlan {
     /// The unique keys of the result, the shortest first. An empty one says that it has at most one row.
     pub(crate) keys: Vec<KeyColumns>,
     pub(crate) signature: String,
+    pub(in crate::view) times: TimeRules,
     /// A line for each operator, with the state that it keeps.
     pub(crate) lines: Vec<String>,
     pub(crate) warnings: Vec<String>,
@@ -45,6 +46,7 @@ impl ViewPlan {
             columns: statement.query.columns.clone(),
             keys: rows.keys.0,
             signature: signature(statement),
+            times: statement.times,
             lines: graph.describe(rows.node),
             warnings: graph.warnings.iter().cloned().chain(growing).collect(),
             histories: statement.histories().into_iter().map(str::to_owned).collect(),

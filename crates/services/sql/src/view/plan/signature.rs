@@ -2,8 +2,11 @@
 
 use crate::expression::{Expression, Operator};
 use crate::finite::{FiniteStatement, RowOperator, RowStep};
+use crate::types::time::{self, MICROS_PER_MS};
+use crate::types::{COARSE_MS_MAX, SqlType};
 use crate::view::state::digest;
 use data_encoding::HEXLOWER;
+use ottla_connector::Value;
 
 pub(super) fn signature(statement: &FiniteStatement) -> String {
     let all = statement.subqueries.iter().map(|(rows, _)| rows).chain([&statement.query.rows]);
@@ -46,10 +49,19 @@ fn of_rows(rows: &RowOperator) -> String {
 
 fn of_expression(expression: &Expression) -> String {
     let operator = match &expression.operator {
+        Operator::Constant(value) if let Some(number) = late_time(value, &expression.of) => number,
+        Operator::SortableTime(_) => "SortableTime".to_owned(),
         Operator::Constant(value) => expression.of.json(value),
         Operator::Subquery(subquery) => format!("subquery {}", subquery.keys),
         Operator::Over(site, _) => format!("over {site:?}"),
         other => format!("{other:?}"),
     };
     listed([operator, expression.of.to_string()].into_iter().chain(expression.operands.iter().map(of_expression)))
+}
+
+/// Returns a time after [`COARSE_MS_MAX`] as the stored signatures have it: as its number.
+fn late_time(value: &Value, of: &SqlType) -> Option<String> {
+    let ms = time::whole_ms(value).filter(|ms| of.is_temporal() && *ms > COARSE_MS_MAX)?;
+    let fraction = time::micros(value)? % MICROS_PER_MS;
+    Some(if fraction == 0 { format!("\"{ms}\"") } else { format!("\"{ms}{fraction:03}\"") })
 }

@@ -3,7 +3,7 @@
 use crate::syntax::tree::SortOrder;
 use crate::types::decimal::{self, Rounding};
 use crate::types::time::sortable_time;
-use crate::types::{SqlType, compare};
+use crate::types::{SqlType, TimeRules, compare};
 use num_bigint::Sign;
 use ottla_connector::Value;
 use ottla_connector::data::Decimal;
@@ -71,11 +71,20 @@ pub(in crate::view) fn digest(bytes: &[u8]) -> [u8; 16] {
     *Sha256::digest(bytes).first_chunk().expect("SHA-256 has 32 bytes")
 }
 
-/// Returns bytes that are equal where `GROUP BY` finds the values equal. `types` says where two spellings of a time are equal.
-pub(in crate::view) fn grouped(values: &[Value], types: &[SqlType]) -> Vec<u8> {
+/// Returns bytes that are equal where the values are equal.
+pub(in crate::view) fn grouped(values: &[Value]) -> Vec<u8> {
+    grouped_by_time(values, &[], TimeRules::Exact)
+}
+
+/// Like [`grouped`], with the equality of `GROUP BY`. `types` says where two spellings of a time are equal.
+pub(in crate::view) fn grouped_by_time(values: &[Value], types: &[SqlType], rules: TimeRules) -> Vec<u8> {
     let mut out = Vec::with_capacity(16 * values.len());
     for (at, value) in values.iter().enumerate() {
-        match value.as_str().filter(|_| types.get(at).is_some_and(SqlType::has_times)).and_then(sortable_time) {
+        match value
+            .as_str()
+            .filter(|_| types.get(at).is_some_and(SqlType::has_times))
+            .and_then(|text| sortable_time(text, rules))
+        {
             Some(time) => write_bytes(time.as_bytes(), &mut out),
             None => write_value(value, &mut out),
         }

@@ -7,6 +7,6 @@ mod rows;
 
 pub(super) use bag::{BagEntry, RowBag, WeightedRow};
 pub(super) use deferred::DeferredMap;
-pub(super) use keys::{StateMap, digest, grouped, sorted};
+pub(super) use keys::{StateMap, digest, grouped, grouped_by_time, sorted};
 pub(crate) use rows::{StateChanges, StateRow, ViewStore};
 pub(super) use rows::{StateCursor, ViewState, damaged};

@@ -1,0 +1,15 @@
+//! The rules of time that a stored query or a view keeps for its whole life, because its state was computed by them.
+
+/// How a plan treats fractions of a ms, the days of intervals, and the last day of the calendar.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum TimeRules {
+    /// A stored query reads all times in ms, and a comparison never drops a fraction. `TO_TIMESTAMP` rounds to a ms. Each 24 hours
+    /// of an interval are a day. An inferred text with a time after [`COARSE_MS_MAX`] is compared as a text.
+    Coarse,
+    /// Every query computes in microseconds. Only a value that meets a declared or stored column is cut to the ms of that column.
+    #[default]
+    Exact,
+}
+
+/// The last ms that has a date in the keys and in the signature of a view with [`TimeRules::Coarse`]. It is on 9999-12-30.
+pub(crate) const COARSE_MS_MAX: i64 = 253_402_207_200_999;
