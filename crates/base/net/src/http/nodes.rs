@@ -16,6 +16,8 @@ pub struct Nodes {
     all: Vec<Node>,
     /// The node that is tried first. It follows the last one without a response, so a frozen node delays only one request.
     first: AtomicUsize,
+    /// Whether calls wait after status 429. Otherwise that is a response like any other.
+    awaits_limit: bool,
     /// Lock order: a leaf.
     limit: Mutex<RateLimit>,
 }
@@ -67,6 +69,12 @@ impl Failover {
 }
 
 impl Nodes {
+    /// Returns no nodes yet, for a service that may limit the rate of requests. After status 429, a call waits and is sent again.
+    #[must_use]
+    pub fn rate_limited() -> Nodes {
+        Nodes { awaits_limit: true, ..Nodes::default() }
+    }
+
     /// Adds a node with its `ssl.*` settings and its login.
     ///
     /// # Errors
@@ -84,7 +92,6 @@ impl Nodes {
     }
 
     /// Returns what `read` makes of the first usable response and its node's URL. An error of `read` tries the next node.
-    /// After status 429, the call waits and sends the request again.
     ///
     /// # Errors
     /// There is no usable response.
@@ -146,7 +153,9 @@ impl Nodes {
             if called.is_err() {
                 self.first.store(index + 1, Ordering::Relaxed);
             }
-            if let Some(refusal) = called.as_ref().ok().filter(|it| it.status() == StatusCode::TOO_MANY_REQUESTS) {
+            if let Some(refusal) =
+                called.as_ref().ok().filter(|it| self.awaits_limit && it.status() == StatusCode::TOO_MANY_REQUESTS)
+            {
                 let reason = format!("{url}: status {}", refusal.status());
                 throttled = Some(PassFailure::Throttled { reason, demanded: retry_after(refusal) });
                 continue;

@@ -124,7 +124,7 @@ fn throttled_request_is_repeated_after_the_demanded_pause_unless_that_is_too_lon
     let host = runtime.host();
     let call = |refusals, retry_after| {
         let socket = host.net.listen("127.0.0.1:0".parse().unwrap(), 16).unwrap();
-        let mut nodes = Nodes::default();
+        let mut nodes = Nodes::rate_limited();
         nodes.add(&format!("http://{}", socket.local_addr().unwrap()), &|_| None, None).unwrap();
         let handler = Arc::new(Limited(AtomicU32::new(refusals), retry_after));
         host.tasks.spawn("server", Box::pin(Server::new(&host).serve(socket, handler)));

@@ -40,7 +40,7 @@ impl Registry {
     pub fn new(host: &Host, settings: &Configs, access: &RegistryAccess) -> Result<Registry, Trouble> {
         let tls = |name: &str| settings.get(&format!("{}{name}", access.prefix)).cloned();
         let login = access.login.as_deref().map(|login| login.split_once(':').unwrap_or((login, "")));
-        let mut nodes = Nodes::default();
+        let mut nodes = Nodes::rate_limited();
         for url in access.urls.split(',').map(str::trim).filter(|url| !url.is_empty()) {
             nodes.add(url, &tls, login.map(|(name, password)| basic(name, password))).map_err(|error| {
                 Trouble::new(format!("{}url cannot be used: {error}.", access.prefix), "Correct the mirror's settings.")

@@ -126,7 +126,8 @@ impl Service {
     /// Returns None if the settings name no URL.
     pub(super) fn new(kind: &'static Kind, settings: &BTreeMap<String, String>) -> Result<Option<Service>, String> {
         let find = |name: &str| settings.get(&format!("{}{name}", kind.prefix)).cloned();
-        let mut nodes = Nodes::default();
+        let is_registry = matches!(kind.server, ottla_health::facts::Server::Registry);
+        let mut nodes = if is_registry { Nodes::rate_limited() } else { Nodes::default() };
         for url in find("url").unwrap_or_default().split(',').map(str::trim).filter(|url| !url.is_empty()) {
             nodes.add(url, &find, None).map_err(|error| format!("{}url: {error}", kind.prefix))?;
         }

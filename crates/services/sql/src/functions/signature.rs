@@ -73,11 +73,9 @@ fn resolve(signature: &str, arguments: &[SqlType]) -> Option<Resolution> {
     Some(Resolution { parameters, result: substitute(result, &variables).computed_from(arguments) })
 }
 
-/// Returns whether a parameter of the first type takes an argument of the second one without a cast.
 fn has_same_values(one: &SqlType, other: &SqlType) -> bool {
     let has_months = |of: &SqlType| of.contains(|part| *part == SqlType::CalendarInterval);
-    let drops_micros = one.contains(SqlType::is_cut) && other.contains(SqlType::has_micros);
-    !drops_micros && one.declarable() == other.declarable() && has_months(one) == has_months(other)
+    one.declarable() == other.declarable() && has_months(one) == has_months(other)
 }
 
 /// Splits at the commas outside of angle brackets.

@@ -38,7 +38,7 @@ struct Refusal {
 
 impl Connection {
     pub(super) fn new(settings: &ClientSettings, given: &BTreeMap<String, String>) -> Result<Connection, Fault> {
-        let mut nodes = Nodes::default();
+        let mut nodes = Nodes::rate_limited();
         for url in &settings.urls {
             let (front, address) = url.rsplit_once('@').unwrap_or(("", url));
             let (scheme, in_url) = front.split_at(front.find("://").map_or(0, |at| at + 3));

@@ -25,12 +25,32 @@ struct ContextId {
 
 impl RegistryClient {
     /// Checks that the subject for `part` of `topic` has a version with this schema, which is not deleted.
+    /// A produce request waits for the result, so a rate limit delays it no longer than one slow response would.
     #[doc(hidden)]
     pub async fn check_subject(
         &self,
         host: &Host,
         topic: &str,
         part: Part,
+        naming: &Naming,
+        id: SchemaId,
+    ) -> Result<(), ClientError> {
+        let mut check = Box::pin(self.find_subject(host, (topic, part), naming, id));
+        loop {
+            match host.within(self.settings.timeout, &mut check).await {
+                Some(result) => return result,
+                None if self.nodes().is_throttled(host) => {
+                    return Err(ClientError::Unavailable("it limits the rate of requests with status 429".to_owned()));
+                }
+                None => {}
+            }
+        }
+    }
+
+    async fn find_subject(
+        &self,
+        host: &Host,
+        (topic, part): (&str, Part),
         naming: &Naming,
         id: SchemaId,
     ) -> Result<(), ClientError> {
