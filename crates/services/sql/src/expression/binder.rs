@@ -1,6 +1,6 @@
 //! Resolves the names in a term and checks its types.
 
-use super::coercions::{comparable, compared, cut_alike, listed, ordered, text_literal, unify};
+use super::coercions::{comparable, compared, cut_alike, listed, ordered, read_finer_literals, text_literal, unify};
 use super::{ColumnScope, Expression, NameUses, Operator, ScopeColumn, SubqueryPlanner};
 use crate::error::{Checked, Span, suggestion};
 use crate::syntax::tree::{Arithmetic, Comparison, Identifier, NamedWindow, Term, TermForm};
@@ -207,9 +207,18 @@ impl<'a> Binder<'a> {
         Ok((Operator::Field(at), fields[at].1.clone()))
     }
 
+    fn with_exact_literals(&self, compared: &mut [&mut Expression]) {
+        if self.rules.times == TimeRules::Exact {
+            read_finer_literals(compared);
+        }
+    }
+
     /// Checks and converts the operands of an operator. Returns it with the type of its result.
     fn operator(&self, term: &Term, operands: &mut Vec<Expression>) -> Checked<(Operator, SqlType)> {
         let test = |operator| Ok((operator, SqlType::Boolean));
+        if matches!(term.form, TermForm::Comparison(_) | TermForm::Between | TermForm::IsDistinct | TermForm::In) {
+            self.with_exact_literals(&mut Vec::from_iter(operands.iter_mut()));
+        }
         match &term.form {
             TermForm::Field(name) => self.field(&operands[0], name),
             TermForm::Subscript => Ok((Operator::Subscript, subscript(operands)?)),
@@ -236,6 +245,7 @@ impl<'a> Binder<'a> {
                 let (value, rest) = operands.split_at_mut(1);
                 let (tests, results) = branches(rest);
                 let mut compared = Vec::from_iter(value.iter_mut().chain(tests));
+                self.with_exact_literals(&mut compared);
                 cut_alike(&mut compared);
                 let (value, tests) = compared.split_at_mut(1);
                 tests.iter_mut().try_for_each(|test| comparable(value[0], test))?;

@@ -98,11 +98,33 @@ pub(super) fn unify(mut operands: Vec<&mut Expression>) -> Checked<SqlType> {
     Ok(common)
 }
 
-/// Cuts all times at their ms if one of them comes from a column that has done so.
+/// A literal or `NOW()` has no stored copy, but the time of a row may have one.
+fn is_of_row(operand: &Expression) -> bool {
+    operand
+        .find(&|part| matches!(part.operator, Operator::Column(_) | Operator::Parameter(_) | Operator::Subquery(_)))
+        .is_some()
+}
+
+/// Cuts the compared times of rows at their ms if one of them comes from a column that has done so.
 pub(super) fn cut_alike(operands: &mut [&mut Expression]) {
-    if operands.iter().any(|operand| operand.of.is_cut()) {
-        for finer in operands.iter_mut().filter(|operand| operand.of.has_micros()) {
+    if operands.iter().any(|operand| operand.of.contains(SqlType::is_cut)) {
+        for finer in operands.iter_mut().filter(|it| it.of.contains(SqlType::has_micros) && is_of_row(it)) {
             **finer = finer.clone().cast_to(&finer.of.cut());
+        }
+    }
+}
+
+/// Reads each literal text with a fraction of a ms as an exact time, if it is compared with a time that has only ms.
+pub(super) fn read_finer_literals(operands: &mut [&mut Expression]) {
+    let finer = operands.iter().find_map(|operand| match operand.of.uncut() {
+        SqlType::Timestamp => Some(SqlType::Instant),
+        SqlType::Time => Some(SqlType::MicroTime),
+        _ => None,
+    });
+    let Some(finer) = finer else { return };
+    for operand in operands {
+        if let Some(Ok(value @ Value::Decimal(_))) = text_literal(operand).map(|text| parse_as(text, &finer)) {
+            **operand = Expression::leaf(Operator::Constant(value), finer.clone(), operand.span);
         }
     }
 }
@@ -124,9 +146,9 @@ pub(super) fn comparable(left: &mut Expression, right: &mut Expression) -> Check
             convert_literal(both[text], &of)?;
         }
     }
+    cut_alike(&mut [&mut *left, &mut *right]);
     let misfit = || left.span.to(right.span).error(format!("{} cannot be compared with {}", left.of, right.of));
     let common = left.of.common(&right.of).ok_or_else(misfit)?;
-    cut_alike(&mut [&mut *left, &mut *right]);
     if common.is_nested() {
         *left = left.clone().cast_to(&common);
         *right = right.clone().cast_to(&common);

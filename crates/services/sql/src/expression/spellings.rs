@@ -1,7 +1,7 @@
 //! Binds the operators that become other expressions, depending on the types of their operands.
 
 use super::binder::{self, Binder, constant};
-use super::coercions::{as_timestamp, cut_alike, text_literal};
+use super::coercions::{as_timestamp, text_literal};
 use super::{Expression, Operator};
 use crate::error::{Checked, Span};
 use crate::syntax::tree::{Arithmetic, Identifier, IntervalLiteral, Term, TypeSyntax};
@@ -83,7 +83,6 @@ impl Binder<'_> {
         }
         if has_time {
             term.operands.iter().zip(&mut operands).try_for_each(|(term, operand)| as_timestamp(term, operand))?;
-            cut_alike(&mut Vec::from_iter(&mut operands));
         }
         let result = calculated(operator, operands, term.span)?;
         if operator == Arithmetic::Divide {

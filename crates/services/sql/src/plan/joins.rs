@@ -240,7 +240,7 @@ fn key_pair(
             .error(format!("one side of the equality must use only {name}, and the other only earlier sources")));
     }
     let misfit = || on.span.error(format!("{} cannot be joined with {}; CAST one side", left.of, right.of));
-    let common = left.of.common(&right.of).ok_or_else(misfit)?;
+    let common = left.of.compared(&right.of).ok_or_else(misfit)?;
     if common.contains(|of| matches!(of, SqlType::Map(..))) {
         return Err(on.span.unsupported("a join on a map"));
     }

@@ -29,10 +29,7 @@ fn time_equals_its_stored_copy_wherever_values_are_compared() {
         "SELECT id FROM fine WHERE taken IN (SELECT taken FROM latest)",
         "SELECT id FROM fine WHERE taken = (SELECT MAX(taken) FROM (SELECT taken FROM latest) l)",
         "SELECT f.id FROM fine f JOIN latest l ON l.k = f.id * 0 WHERE f.taken BETWEEN l.taken AND l.taken",
-        "SELECT f.id FROM fine f JOIN latest l ON l.k = f.id * 0 WHERE NULLIF(f.taken, l.taken) IS NULL",
-        "SELECT f.id FROM fine f JOIN latest l ON l.k = f.id * 0 WHERE f.taken - l.taken = INTERVAL '0 s'",
         "SELECT COUNT(*) + 1 AS id FROM (SELECT taken FROM fine INTERSECT SELECT taken FROM latest) both_have",
-        "SELECT k + 2 AS id FROM latest WHERE taken = TIMESTAMP '2026-01-01T00:00:01.123456'",
     ];
     for (number, select) in selects.iter().enumerate() {
         bench.run_all(&format!("CREATE MATERIALIZED VIEW v{number} AS {select}"));
@@ -42,6 +39,29 @@ fn time_equals_its_stored_copy_wherever_values_are_compared() {
         bench.shown("SELECT taken FROM fine WHERE id = 2 UNION ALL SELECT taken FROM latest"),
         "2026-01-01T00:00:01.123456, 2026-01-01T00:00:01.123"
     );
+}
+
+#[test]
+fn literal_is_compared_exactly_with_a_stored_time_in_every_kind_of_query() {
+    let mut bench = readings();
+    let select = "SELECT k, taken < '2026-01-01 00:00:01.1235' AS a, taken >= TIMESTAMP '2026-01-01 00:00:01.1235' AS b,
+        taken BETWEEN '2026-01-01 00:00:01.123001' AND '2027-01-01' AS c, taken IN ('2026-01-01 00:00:01.1235') AS d FROM latest";
+    bench.run_all(&format!("CREATE TABLE kept AS {select}; CREATE MATERIALIZED VIEW v AS {select}"));
+
+    assert_eq!(
+        [select, "SELECT * FROM kept", "SELECT * FROM v"].map(|it| bench.shown(it)),
+        ["0|true|false|false|false"; 3]
+    );
+}
+
+#[test]
+fn time_that_is_merged_with_a_stored_one_keeps_its_microseconds() {
+    let select =
+        "SELECT COALESCE(f.taken, l.taken) AS a, GREATEST(f.taken, l.taken) AS b, f.taken - l.taken AS c, taken
+        FROM fine f JOIN latest l USING (taken)";
+    let time = "2026-01-01T00:00:01.123456";
+
+    assert_eq!(readings().shown(select), format!("{time}|{time}|00:00:00.000456|{time}"));
 }
 
 #[test]

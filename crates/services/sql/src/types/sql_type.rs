@@ -97,8 +97,8 @@ pub enum SqlType {
     Array(Box<SqlType>),
     Map(Box<SqlType>, Box<SqlType>),
     Struct(Vec<(String, SqlType)>),
-    /// A [`SqlType::Timestamp`] from a declared or stored column, which may have cut microseconds off. A finer time that meets it
-    /// is cut too, so that a time equals its own copy. Only expressions have this type, and no relation does.
+    /// A [`SqlType::Timestamp`] from a declared or stored column, which may have cut microseconds off. A finer time of a row is cut
+    /// too when it is compared with it, so that a time equals its own copy. Only expressions have this type, and no relation does.
     CutTimestamp,
     /// The same for a [`SqlType::Time`].
     CutTime,
@@ -280,7 +280,7 @@ impl SqlType {
         *parts_left > 0 && depth < DEPTH_MAX && self.parts().into_iter().all(|part| part.fits(depth + 1, parts_left))
     }
 
-    /// Returns the narrowest type that holds the values of both types. Beside a cut time, that is a cut time.
+    /// Returns the narrowest type that holds the values of both types.
     pub(crate) fn common(&self, other: &SqlType) -> Option<SqlType> {
         use SqlType::{Array, BigInt, CalendarInterval, Date, Double, Integer, Interval, Json, Map, Null, Struct};
         Some(match (self, other) {
@@ -289,7 +289,7 @@ impl SqlType {
             (Integer, BigInt) | (BigInt, Integer) => BigInt,
             (Double, number) | (number, Double) if number.is_number() => Double,
             (Date, time) | (time, Date) if time.is_timestamp() => time.clone(),
-            _ if (self.is_cut() || other.is_cut()) && self.cut() == other.cut() => self.cut(),
+            _ if (self.is_cut() || other.is_cut()) && self.uncut() == other.uncut() => self.cut(),
             _ if self.is_timestamp() && other.is_timestamp() => SqlType::Instant,
             _ if self.is_time_of_day() && other.is_time_of_day() => SqlType::MicroTime,
             (Interval, CalendarInterval) | (CalendarInterval, Interval) => CalendarInterval,
@@ -317,6 +317,12 @@ impl SqlType {
                 SqlType::decimal(whole.max(other_whole), scale.max(other_scale))
             }
         })
+    }
+
+    /// Returns the type in which the values of two columns are compared. Beside a cut time, that is a cut time.
+    pub(crate) fn compared(&self, other: &SqlType) -> Option<SqlType> {
+        let common = self.common(other)?;
+        Some(if self.contains(SqlType::is_cut) || other.contains(SqlType::is_cut) { common.cut() } else { common })
     }
 
     /// Returns whether `wider` holds every value of this type.

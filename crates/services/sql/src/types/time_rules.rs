@@ -6,7 +6,7 @@ pub(crate) enum TimeRules {
     /// A stored query reads all times in ms, and a comparison never drops a fraction. `TO_TIMESTAMP` rounds to a ms. Each 24 hours
     /// of an interval are a day. An inferred text with a time after [`COARSE_MS_MAX`] is compared as a text.
     Coarse,
-    /// Every query computes in microseconds. Only a value that meets a declared or stored column is cut to the ms of that column.
+    /// Every query computes in microseconds. A time of a row is cut to its ms only for a comparison with a declared or stored column.
     #[default]
     Exact,
 }

@@ -131,6 +131,8 @@ impl FinitePlanner<'_> {
         let [own, other] = sides.each_ref().map(|side| binder.used(side));
         let misfit = || name.span.error(format!("{} cannot be joined with {}", own.of, other.of));
         let common = own.of.common(&other.of).ok_or_else(misfit)?;
+        let compared = own.of.compared(&other.of).ok_or_else(misfit)?;
+        let operands = [&own, &other].map(|side| side.clone().cast_to(&compared).sortable(self.definer.times())).into();
         let [own, other] = [own, other].map(|side| side.cast_to(&common));
         let value = match kind {
             JoinKind::Inner | JoinKind::Left => own.clone(),
@@ -142,7 +144,6 @@ impl FinitePlanner<'_> {
             scope.columns.insert(0, ScopeColumn { source: None, name: side.name, value: value.clone(), is_listed });
         }
         let operator = Operator::Comparison(Comparison::Equal);
-        let operands = [own, other].map(|side| side.sortable(self.definer.times())).into();
         Ok(Expression { operator, operands, of: SqlType::Boolean, span: name.span })
     }
 }

@@ -10,7 +10,7 @@ use crate::finite::rewrite::rewritten;
 use crate::plan::QueryPlan;
 use crate::settings::{NULLS, QuerySettings};
 use crate::syntax::tree::{Identifier, Select, SetOperator};
-use crate::types::{NamedTypes, SqlType, TimeRules};
+use crate::types::{NamedTypes, TimeRules};
 use ottla_connector::Value;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -209,10 +209,9 @@ impl<'a> FinitePlanner<'a> {
             }
             for (ResultColumn { name, of }, other) in columns.iter_mut().zip(&query.columns) {
                 let misfit = || select.span.error(format!("the column {name} is {} here, and {of} before", other.of));
-                // `UNION ALL` compares no rows, so each keeps its microseconds.
-                let is_finer = [&*of, &other.of].iter().any(|it| it.contains(SqlType::has_micros));
-                let keeps_all = is_finer && others.iter().all(|(operator, _)| *operator == SetOperator::UnionAll);
-                let common = if keeps_all { of.uncut().common(&other.of.uncut()) } else { of.common(&other.of) };
+                // `UNION` passes the rows of both sides on, so each keeps its microseconds.
+                let is_union = matches!(operator, SetOperator::Union | SetOperator::UnionAll);
+                let common = if is_union { of.common(&other.of) } else { of.compared(&other.of) };
                 *of = common.ok_or_else(misfit)?;
             }
             parts.push((*operator, query));
