@@ -6,8 +6,8 @@ use crate::catalog::Relation;
 use crate::error::{Checked, SqlError, UnknownName};
 use crate::expression::NameUses;
 use crate::formats::{
-    EnvelopeTypes, JsonSurprises, RecordFormat, RecordFrame, SchemaHeaders, SchemaStore, text, widened_columns,
-    with_fields_of, with_wider_leaves,
+    CodecError, EnvelopeTypes, JsonSurprises, RecordFormat, RecordFrame, SchemaHeaders, SchemaStore, text,
+    widened_columns, with_fields_of, with_wider_leaves,
 };
 use crate::plan::{PlannedSource, SourceField};
 use crate::types::SqlType;
@@ -71,7 +71,11 @@ impl CheckedSchemas {
             return Ok(None);
         }
         if !matches!(frame.id, SchemaId::Number(id) if Some(id) <= self.latest) {
-            self.latest = schemas.latest(&relation.topic, Part::Value)?;
+            self.latest = match schemas.latest(&relation.topic, Part::Value) {
+                // The record can be read if its own schema is known, so an outage must not end the query here.
+                Err(CodecError::Unavailable(_)) => self.latest.or(encoding.schema_id),
+                latest => latest?,
+            };
         }
         Ok(frame.record_type(&relation.topic, encoding, self.latest, schemas)?.map(|own| own.of))
     }
@@ -244,5 +248,60 @@ impl RecordDoubts {
         if !self.warnings.contains(&warning) {
             self.warnings.push(warning);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{CheckedSchemas, CodecError, FetchedRecord, Part, SchemaStore};
+    use crate::formats::MemorySchemas;
+    use crate::testing::TestBench;
+    use ottla_schema::Schema;
+    use ottla_schema::client::{Definition, PartSchemaId};
+
+    /// A registry that is down, behind a client that knows these schemas.
+    struct Outage(MemorySchemas);
+
+    fn down<T>() -> Result<T, CodecError> {
+        Err(CodecError::Unavailable("it is down".to_owned()))
+    }
+
+    impl SchemaStore for Outage {
+        fn of_record(&self, topic: &str, id: PartSchemaId) -> Result<Schema, CodecError> {
+            self.0.of_record(topic, id)
+        }
+
+        fn latest(&self, _: &str, _: Part) -> Result<Option<i32>, CodecError> {
+            down()
+        }
+
+        fn register(&self, _: &str, _: Part, _: Definition) -> Result<i32, CodecError> {
+            down()
+        }
+
+        fn delete(&self, _: &str, _: Part) -> Result<(), CodecError> {
+            down()
+        }
+    }
+
+    #[test]
+    fn record_with_a_known_schema_is_checked_while_the_registry_is_down() {
+        let mut bench = TestBench::default();
+        bench.run_all("CREATE STREAM t (c INT) WITH (VALUE_FORMAT='AVRO')");
+        let relation = bench.catalog.relations().next().unwrap();
+        let schemas = Outage(MemorySchemas::default());
+        schemas.0.insert("other-value".to_owned(), Some(1), relation.value.definition().unwrap());
+        let (value, headers) = (Some(&[0_u8, 0, 0, 0, 1, 2, 2][..]), Default::default());
+        let record = FetchedRecord {
+            topic: "T",
+            partition: 0,
+            offset: 0,
+            timestamp: 0,
+            key: &None,
+            value: &value,
+            headers: &headers,
+        };
+
+        assert!(CheckedSchemas::default().new_type(relation, record, &schemas).unwrap().is_some());
     }
 }
