@@ -135,9 +135,9 @@ impl FinitePlanner<'_> {
         let operands = [&own, &other].map(|side| side.clone().cast_to(&compared).sortable(self.definer.times())).into();
         let [own, other] = [own, other].map(|side| side.cast_to(&common));
         let value = match kind {
-            JoinKind::Inner | JoinKind::Left => own.clone(),
-            JoinKind::Right => other.clone(),
-            JoinKind::Outer => own.clone().or_else(other.clone()),
+            JoinKind::Inner | JoinKind::Left => own,
+            JoinKind::Right => other,
+            JoinKind::Outer => own.or_else(other),
         };
         for (side, is_listed) in sides.into_iter().rev().zip([false, true]) {
             scope.columns.retain(|column| column.source.is_some() || column.name != side.name);
