@@ -38,7 +38,7 @@ jobs:
           apt-get install -qy rpm python3 python3-venv bash-static busybox-static ca-certificates tzdata zstd maven openjdk-17-jdk-headless
           git config --global --add safe.directory "$PWD"
       - run: rustup component add llvm-tools
-      - run: cargo xtask package
+      - run: cargo xtask package --release
       - name: Try the programs of the archive, the deb and the wheel
         run: |
           mkdir /tmp/archive
@@ -49,8 +49,8 @@ jobs:
           python3 -m venv /tmp/wheel
           /tmp/wheel/bin/pip install --no-index target/package/ottla-*.whl
           .github/try-program /tmp/wheel/bin/ottla
-      - run: cargo xtask image
-      - run: cargo xtask image --java
+      - run: cargo xtask image --release
+      - run: cargo xtask image --java --release
       - name: Leave the files of all platforms to the job for x86-64
         if: runner.arch == 'ARM64'
         run: rm target/package/licences.txt target/package/ottla-*-npm.tgz

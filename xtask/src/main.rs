@@ -11,11 +11,11 @@ cargo xtask convert --check PATH  compare the definitions with the schemas, pros
 cargo xtask generate              Rust of every message from the definitions
 cargo xtask docs                  the generated parts of docs/reference
 cargo xtask java [--check]        the jar that runs Java plug-ins, from its source
-cargo xtask package [--binary PATH | --no-training] [--out DIRECTORY]
+cargo xtask package [--binary PATH | --release | --no-training] [--out DIRECTORY]
                                   the tar.gz, the deb, the rpm, the wheel and the npm packages, in target/package
-cargo xtask test-packages [--binary PATH | --no-training] [--out DIRECTORY]
+cargo xtask test-packages [--binary PATH | --release | --no-training] [--out DIRECTORY]
                                   only the wheel and the npm packages
-cargo xtask image [--java] [--binary PATH | --no-training] [--out DIRECTORY]
+cargo xtask image [--java] [--binary PATH | --release | --no-training] [--out DIRECTORY]
                                   the container image, or its variant with Java, in target/package
 cargo xtask soak [--unoptimized | --binary NAME=PATH] [--hours N] [SUITE...]
                                   these suites, or all without a result for this commit; see docs/internals/results.md";

@@ -1,7 +1,7 @@
 //! The program that is shipped: linked statically, built reproducibly, and parted from its debug information.
 
 use super::shell::{self, run};
-use super::training::{ProgramTraining, check_hot_code};
+use super::training::{ProfileChoice, ProgramTraining, check_hot_code, profile_path};
 use super::{Options, archive};
 use std::env;
 use std::path::{Path, PathBuf};
@@ -33,16 +33,24 @@ pub(crate) struct Program {
 pub(crate) fn program(root: &Path, options: &Options, dir: &Path) -> Result<Program, String> {
     match &options.binary {
         Some(given) => split(given, dir),
-        None if options.is_trained => split(&build_by_profile(root, &options.out, dir)?, dir),
-        None => split(&build(root, None, &[])?, dir),
+        None if options.profile == ProfileChoice::None => split(&build(root, None, &[])?, dir),
+        None => split(&build_by_profile(root, options, dir)?, dir),
     }
 }
 
-/// No two trainings give the same profile, so one that `out` has for this commit is used.
-fn build_by_profile(root: &Path, out: &Path, work: &Path) -> Result<PathBuf, String> {
-    let profile = out.join(format!("ottla-{}-{}.profdata", env::consts::ARCH, archive::epoch(root)?));
-    if profile.exists() {
-        eprintln!("The profile {} is used. Delete it to train the program again.", profile.display());
+fn build_by_profile(root: &Path, options: &Options, work: &Path) -> Result<PathBuf, String> {
+    let epoch = archive::epoch(root)?;
+    let profile = options.profile.path(&options.out, epoch);
+    if profile != profile_path(&options.out, epoch) {
+        eprintln!(
+            "The profile {} of another commit is used, so changed functions have no counts. --release trains this commit.",
+            profile.display()
+        );
+    } else if profile.exists() {
+        eprintln!(
+            "The profile {} is used. To train the program again, delete it and add --release.",
+            profile.display()
+        );
     } else {
         let training = ProgramTraining::prepare(root)?;
         eprintln!("There is no {}, so a program with counters is built and trained first.", profile.display());

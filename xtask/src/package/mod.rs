@@ -18,18 +18,18 @@ use binary::Program;
 use for_tests::Contents;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use training::ProfileChoice;
 
 /// The version of the workspace.
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-const NO_TRAINING: &str = "--no-training";
+const OPTIONS: &str = "[--binary PATH | --release | --no-training] [--out DIRECTORY]";
 
 /// The options of a task that ships the program.
 pub(crate) struct Options {
     /// `--binary`: a program to ship in place of a new build. It is compressed quickly.
     pub(crate) binary: Option<PathBuf>,
-    /// False with `--no-training`, which builds the program once and without a profile.
-    is_trained: bool,
+    profile: ProfileChoice,
     /// `--out`: the folder of the results, as an absolute path.
     pub(crate) out: PathBuf,
 }
@@ -49,22 +49,20 @@ struct Release<'a> {
 }
 
 impl Options {
-    /// Reads `--binary PATH`, `--no-training` and `--out DIRECTORY`.
-    pub(crate) fn parse(root: &Path, words: &[&str]) -> Result<Options, String> {
-        let mut options =
-            Options { binary: None, is_trained: !words.contains(&NO_TRAINING), out: root.join("target/package") };
+    /// Reads the words of [`OPTIONS`].
+    pub(crate) fn parse(root: &Path, mut words: &[&str]) -> Result<Options, String> {
+        let mut options = Options { binary: None, profile: ProfileChoice::Latest, out: root.join("target/package") };
         let absolute = |path: &str| std::path::absolute(path).map_err(|error| format!("find {path:?}: {error}"));
-        for pair in Vec::from_iter(words.iter().copied().filter(|word| *word != NO_TRAINING)).chunks(2) {
-            match pair {
-                ["--binary", path] => options.binary = Some(absolute(path)?),
-                ["--out", path] => options.out = absolute(path)?,
-                _ => {
-                    return Err(format!(
-                        "{}: the options are --binary PATH, {NO_TRAINING} and --out DIRECTORY",
-                        pair.join(" ")
-                    ));
-                }
+        while !words.is_empty() {
+            let has_program = options.binary.is_some() || options.profile != ProfileChoice::Latest;
+            match words {
+                ["--binary", path, ..] if !has_program => options.binary = Some(absolute(path)?),
+                ["--release", ..] if !has_program => options.profile = ProfileChoice::OfThisCommit,
+                ["--no-training", ..] if !has_program => options.profile = ProfileChoice::None,
+                ["--out", path, ..] => options.out = absolute(path)?,
+                _ => return Err(format!("{}: the options are {OPTIONS}", words.join(" "))),
             }
+            words = &words[if matches!(words[0], "--binary" | "--out") { 2 } else { 1 }..];
         }
         Ok(options)
     }

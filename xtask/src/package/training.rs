@@ -6,6 +6,39 @@ use super::shell::run;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// The profile by which a build is optimized.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) enum ProfileChoice {
+    /// The default. Training needs a second build of the whole program, and the hot code seldom changes.
+    Latest,
+    /// `--release`: no function of a published program may lack its counts.
+    OfThisCommit,
+    /// `--no-training`: the program is built once, without a profile.
+    None,
+}
+
+impl ProfileChoice {
+    /// Returns the profile in `out` for a commit with this time. The program must be trained if that file does not exist.
+    /// No two trainings give the same profile, so the commit's own profile always comes first.
+    pub(super) fn path(self, out: &Path, epoch: u64) -> PathBuf {
+        let own = profile_path(out, epoch);
+        if self != ProfileChoice::Latest || own.exists() {
+            return own;
+        }
+        let epoch_of = |file: PathBuf| {
+            let epoch = file.file_stem()?.to_str()?.rsplit('-').next()?.parse().ok()?;
+            (file == profile_path(out, epoch)).then_some(epoch)
+        };
+        let files = std::fs::read_dir(out).into_iter().flatten().flatten();
+        files.filter_map(|file| epoch_of(file.path())).max().map_or(own, |latest| profile_path(out, latest))
+    }
+}
+
+/// Returns the file for the profile of a commit with this time.
+pub(super) fn profile_path(out: &Path, epoch: u64) -> PathBuf {
+    out.join(format!("ottla-{}-{epoch}.profdata", std::env::consts::ARCH))
+}
+
 /// The tools that turn a training into a profile.
 pub(super) struct ProgramTraining<'a> {
     root: &'a Path,
@@ -45,7 +78,10 @@ pub(super) fn check_hot_code(program: &Path, profile: &Path) -> Result<(), Strin
     if sections.split_whitespace().any(|word| word == ".text.hot") {
         return Ok(());
     }
-    Err(format!("the profile {} fits no function of the program; delete it, and build again", profile.display()))
+    Err(format!(
+        "the profile {} fits no function of the program; delete it, and build with --release",
+        profile.display()
+    ))
 }
 
 /// Returns the major version of LLVM from the output of `rustc --version --verbose`.
@@ -55,8 +91,33 @@ fn llvm_major(version: &str) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use super::{check_hot_code, llvm_major};
+    use super::{ProfileChoice, check_hot_code, llvm_major, profile_path};
+    use crate::package::{Options, shell};
     use std::path::Path;
+
+    #[test]
+    fn only_a_release_trains_although_another_commit_has_a_profile() {
+        let out = std::env::temp_dir().join(format!("ottla-profiles-{}", std::process::id()));
+        let chosen = |words: &[&str], epoch| Options::parse(&out, words).unwrap().profile.path(&out, epoch);
+        assert_eq!(chosen(&[], 30), profile_path(&out, 30));
+        for file in [profile_path(&out, 9), profile_path(&out, 20), out.join("ottla-other-25.profdata")] {
+            shell::write(&file, "", 0o644).unwrap();
+        }
+
+        assert_eq!(chosen(&[], 30), profile_path(&out, 20));
+        assert_eq!(chosen(&[], 9), profile_path(&out, 9));
+        assert_eq!(chosen(&["--out", "a", "--release"], 30), profile_path(&out, 30));
+        shell::remove(&out).unwrap();
+    }
+
+    #[test]
+    fn options_name_one_way_to_the_program() {
+        let parsed = |words: &[&str]| Options::parse(Path::new("."), words).map(|options| options.profile);
+
+        assert_eq!(parsed(&["--no-training", "--out", "a"]), Ok(ProfileChoice::None));
+        assert!(parsed(&["--release", "--no-training"]).is_err() && parsed(&["--binary", "a", "--release"]).is_err());
+        assert!(parsed(&["--out"]).is_err());
+    }
 
     #[test]
     fn merger_has_the_major_version_of_the_compilers_llvm() {
