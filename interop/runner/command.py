@@ -9,13 +9,14 @@ import pathlib
 import shutil
 import signal
 import tempfile
+import tomllib
 import traceback
 
 from . import (answers, applications, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
                groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
-               quick, registry, repairs, rest, rules, s3_sink, security, share, sinks, sql, sql_figures, stored, stored_copies, stored_guarded,
+               quick, registry, repairs, rest, rules, s3_sink, security, share, sinks, sql, sql_figures,
                streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed, zones)
-from . import stored_stamps, stored_views, view_figures, whole_path
+from . import earlier_tests, stored_lane, view_figures, whole_path
 from .audit import run as run_audit
 from .audit import run_with_kafka as run_audit_with_kafka
 from .certificates import run as run_certificates
@@ -38,12 +39,10 @@ from .programs import GATE_PROGRAMS, bench, prebuilt
 from .round_figures import run as round_figures
 from .select_figures import run as select_figures
 from .servers import Node
-from .sql import stored as sql_stored
 from .tally import Tally
 from .team import run as run_team
 from .tier import apache as tier_apache
 from .tier import kills as tier_kills
-from .tier import stored as tier_stored
 
 SERVERS = ("ottla", "kafka")
 
@@ -63,7 +62,7 @@ def main(arguments):
     if options.promise:
         promises.extend()
         return 0
-    lanes = GATE if options.gate else options.lane or [name for name in LANES if name not in SEARCHES]
+    lanes = options.lane or (GATE if options.gate else [name for name in LANES if name not in SEARCHES])
     unknown = [name for name in lanes if name not in LANES]
     if unknown:
         raise SystemExit(f"no lane {', '.join(unknown)}; there are {', '.join(LANES)}")
@@ -154,15 +153,6 @@ def _kill9_lane(options, folder, tally):
         "kill9", "--server", options.server, "--rounds", str(options.rounds), "--end", "move" if options.only == "move" else "kill", "--folder", str(folder)))
 
 
-def _stored_lane(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    if options.renew:
-        part = {"stamps": stored_stamps, "views": stored_views}[options.only or "stamps"]
-        return tally.check(f"{part.ARCHIVE.name} is written anew", lambda: part.record(folder))
-    parts = {"platform": stored, "tiered": tier_stored, "copies": stored_copies, "guarded": stored_guarded, "sql": sql_stored, "stamps": stored_stamps,
-             "views": stored_views}
-    return all([parts[name].run(folder / name, tally) for name in (options.only.split(",") if options.only else parts)])
-
-
 def _mixed_lane(options, folder, tally):
     if options.only == "elections":
         return elections.run(folder, tally)
@@ -232,7 +222,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "kerberos-short": kerberos.run_short,
     "registry": registry.run,
     "registry-short": _part(registry.run, "clients"),
-    "stored": _stored_lane,
+    "stored": stored_lane.run,
+    "earlier-tests": earlier_tests.run,
     "quick": quick.run,
     "quick-short": quick.run_short,
     "rest": rest.run,
@@ -287,18 +278,16 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 # Lanes that look for new differences, measure, or are a part of another. They run only if they are named, so that the gate has the same result for the same tree.
 SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
     "streams-judge", "connect-java", "java-plugins", "databases-debezium", "sinks", "mqtt", "mongodb", "console-scale", "readme-picture", "tier-apache", "lake-java",
-    "drill", "backup-growth", "neighbours"}
+    "drill", "backup-growth", "neighbours", "earlier-tests"}
 
-# The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
-GATE = ["answers", "backups-short", "temporary-short", "console-short", "image-short", "examples", "databases-short", "tutorial", "terminal", "java-plugins-short", "tier-short", "mirrors-short",
-        "lake-short", "sql-short", "connect-short", "java", "rest-short", "kerberos-short", "registry-short", "mongodb-short", "quick-short", "librdkafka",
-        "promises", "audit", "kill9", "stored", "rules-short", "monitoring-short", "book"]
+# The lanes of `.ci/run`. docs/internals/testing.md has the reasons.
+GATE = list(tomllib.loads((cache.INTEROP / "gate.toml").read_text())["lanes"])
 
 
 def _parse(arguments):
     parser = argparse.ArgumentParser(prog="interop/run", description=__doc__)
     parser.add_argument("lane", nargs="*", help=f"any of {', '.join(LANES)}; all but {', '.join(SEARCHES)} without one")
-    parser.add_argument("--gate", action="store_true", help=f"run the lanes of .ci/run: {', '.join(GATE)}")
+    parser.add_argument("--gate", action="store_true", help=f"run the named lanes as .ci/run does, or all of its lanes: {', '.join(GATE)}")
     parser.add_argument("--list", action="store_true", help="only print the names of all lanes")
     parser.add_argument("--promise", action="store_true", help="only add today's names to the lists in interop/promises")
     parser.add_argument("--server", choices=SERVERS, default="ottla",
@@ -323,7 +312,8 @@ def _parse(arguments):
     parser.add_argument("--only", help="of the lanes groups, transactions, network, outages, connect, java-plugins, kerberos, databases, sinks, mqtt, mongodb and truncations, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
                                        "`elections` of mixed; `move` of kill9; of drill, events such as kill+store-down,switch; of sql, parts such as errors,duckdb; "
-                                       "of neighbours, parts such as replay,memory; of stored, parts such as sql,stamps; of view-figures, parts such as streams,idle")
+                                       "of neighbours, parts such as replay,memory; of stored, parts such as sql,stamps; of view-figures, parts such as streams,idle; "
+                                       "of earlier-tests, lanes and `sql-scripts`")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
                         help="only fetch Apache Kafka's jars and print their classpath")
     parser.add_argument("--sources", type=pathlib.Path, metavar="DIRECTORY",
@@ -334,6 +324,8 @@ def _parse(arguments):
                         help="in the lanes that measure, the limit for the warm-up of a JVM with one workload (default 600)")
     parser.add_argument("--at-once", type=int, default=1, metavar="N", help="run N lanes side by side (default 1)")
     parser.add_argument("--kafka", metavar="VERSION", help="of the lanes client and console-kafka, another release of Apache Kafka, such as 3.9.1")
+    parser.add_argument("--release", metavar="COMMIT", default=earlier_tests.LAST_RELEASE,
+                        help="of the lane earlier-tests, the commit whose tests run (default %(default)s)")
     parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones; of certificates, connect-java and databases-debezium, record the peer's results; of sql, stored and promises, write their archive of stored queries")
     parser.add_argument("--reuse", action="store_true", help="of the lanes outages and neighbours, take Apache Kafka's results from its last run")
     parser.add_argument("--keep", action="store_true", help="keep the directories and logs")

@@ -37,18 +37,30 @@ def ottla_binary() -> str:
     return built("ottla")
 
 
-def earlier_release(commit: str) -> str:
-    """Returns the path of an unoptimized `ottla` from the repository's history, which is built once."""
+def check_out(commit: str, folder: pathlib.Path) -> None:
+    """Writes a clone of the repository, at a commit of its history."""
+    processes.output(["git", "clone", "--quiet", "--no-checkout", REPOSITORY, folder])
+    processes.output(["git", "checkout", "--quiet", commit], cwd=folder)
+
+
+def earlier_programs(commit: str, *names: str) -> pathlib.Path:
+    """Returns a folder with unoptimized programs from the repository's history, which are built once."""
     def build(folder: pathlib.Path) -> None:
         with tempfile.TemporaryDirectory() as source:
-            processes.output(["git", "clone", "--quiet", "--no-checkout", REPOSITORY, source])
-            processes.output(["git", "checkout", "--quiet", commit], cwd=source)
-            processes.output(["cargo", "build", "--quiet", "--locked", "--package=ottla-cli", "--target-dir=target"], within_s=processes.BUILD_S, cwd=source,
-                             env=os.environ | {"CARGO_INCREMENTAL": "0", "CARGO_PROFILE_DEV_DEBUG": "false"})
+            check_out(commit, pathlib.Path(source))
+            processes.output(["cargo", "build", "--quiet", "--locked", "--workspace", *(f"--bin={name}" for name in names), "--target-dir=target"],
+                             within_s=processes.BUILD_S, cwd=source, env=os.environ | {"CARGO_INCREMENTAL": "0", "CARGO_PROFILE_DEV_DEBUG": "false"})
             folder.mkdir()
-            shutil.copy(f"{source}/target/debug/ottla", folder)
+            for name in names:
+                shutil.copy(f"{source}/target/debug/{name}", folder)
 
-    return str(cache.prepared(f"release-{commit}", build) / "ottla")
+    # The cache must not take a name such as HEAD for the same commit tomorrow.
+    whole = processes.output(["git", "rev-parse", "--verify", f"{commit}^{{commit}}"], cwd=REPOSITORY).strip()
+    return cache.prepared("-".join(["release", whole[:12], *names]), build)
+
+
+def earlier_release(commit: str) -> str:
+    return str(earlier_programs(commit, "ottla") / "ottla")
 
 
 def xtask() -> list[str]:
