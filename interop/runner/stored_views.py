@@ -1,5 +1,6 @@
 """A part of the lane `stored`: the first materialized views, with exact sums and a clock."""
 import time
+from typing import Any
 
 from .sql.stored import START_MS
 from .view_archive import ARCHIVED, FROM_CHANGELOGS, FROM_DIRECTORY, ViewArchive, inserts
@@ -17,7 +18,7 @@ STATEMENTS = """
 # The account 12 has the highest fee, and a balance beside which a double loses all others.
 ACCOUNTS = [f"{number}, '{'DE' if number % 2 else 'FR'}', {1e18 if number == 12 else 0.25:e}, {number}.01" for number in range(1, 13)]
 # The rows of each view after each stage.
-ROWS = {
+ROWS: dict[str, tuple[list[tuple[Any, ...]], ...]] = {
     "sums": ([("DE", 1.5, 36.06, 11.01), ("FR", 1e18, 42.06, 12.01)],
              [("DE", 1.75, 36.07, 11.01), ("FR", 1.25, 30.05, 10.01)],
              [("DE", 1.5, 25.06, 9.01), ("FR", 1.25, 30.05, 10.01), ("IT", 2.0, 0.5, 0.5)]),
