@@ -6,6 +6,7 @@ The answer comes from Cargo's graph, from the paths that Rust sources name, from
 `interop/gate.toml`. A changed file that none of these explains reaches everything.
 """
 import ast
+import functools
 import json
 import os
 import pathlib
@@ -77,13 +78,16 @@ def cargo_packages() -> dict[str, CargoPackage]:
     return packages
 
 
+@functools.cache
 def imported_modules(module: str) -> set[str]:
     """Returns the files that a file of the runner imports. An import from a submodule does not count as one of its package."""
     def file_of(path: pathlib.Path) -> str | None:
         return next((str(file.relative_to(ROOT)) for file in (path.with_suffix(".py"), path / "__init__.py") if file.is_file()), None)
 
+    if not (ROOT / module).is_file():
+        sys.exit(f"interop/gate.toml names the runner {module}, which does not exist")
     files = set()
-    for node in ast.walk(ast.parse((ROOT / module).read_text())):
+    for node in ast.walk(ast.parse((ROOT / module).read_text(), module)):
         if isinstance(node, ast.ImportFrom) and node.level:
             source = (ROOT / module).parents[node.level - 1].joinpath(*(node.module or "").split("."))
             files |= {file_of(source / alias.name) or file_of(source) for alias in node.names}
@@ -97,16 +101,15 @@ class ReachGraph:
         self.gate = tomllib.loads((ROOT / "interop/gate.toml").read_text())
         self.packages = cargo_packages()
         self.named_paths = list(self._named_paths())
-        imports = {str(file.relative_to(ROOT)): imported_modules(str(file.relative_to(ROOT))) for file in (ROOT / RUNNER).rglob("*.py")}
-        self.runner_modules = closure([DISPATCHER], imports.__getitem__)
-        self.lane_modules = {name: closure((f"{RUNNER}/{module}" for module in lane["runner"]), imports.__getitem__) | {DISPATCHER}
+        self.runner_modules = closure([DISPATCHER], imported_modules)
+        self.lane_modules = {name: closure((f"{RUNNER}/{module}" for module in lane["runner"]), imported_modules) | {DISPATCHER}
                              for name, lane in self.gate["lanes"].items()}
 
     def reach(self, file: str) -> GateSelection | None:
         """Returns the tests and lanes that a change of a file can break, or None if that is unknown."""
-        files = closure([file], lambda read: (reader for reader, path in self.named_paths if is_below(read, [path])))
-        owners = {file: owner for file in files if (owner := self._owner(file))}
-        rebuilt = {owner for file, owner in owners.items() if not is_test(file)}
+        readers = closure([file], lambda read: (reader for reader, path in self.named_paths if is_below(read, [path])))
+        owners = {reader: owner for reader in readers if (owner := self._owner(reader))}
+        rebuilt = {owner for reader, owner in owners.items() if not is_test(reader)}
         packages = set(owners.values()) | {name for name, paths in self.gate["tests"].items() if is_below(file, paths)}
         packages |= {name for name, package in self.packages.items() if rebuilt & self._linked([name, *package.dev_dependencies])}
         lanes = {name for name, lane in self.gate["lanes"].items()
@@ -157,7 +160,8 @@ def select(graph: ReachGraph, changed: Iterable[str]) -> GateSelection:
 
 def main(commit: str) -> None:
     # A moved file counts at both of its paths.
-    changed = git_paths("diff", "--name-only", "--no-renames", commit, "--") | git_paths("ls-files", "--others", "--exclude-standard")
+    changed = git_paths("diff", "--name-only", "--no-renames", commit, "--")
+    changed |= git_paths("ls-files", "--others", "--exclude-standard")
     graph = ReachGraph()
     selection = select(graph, changed)
     features = [f"--features={name}/{feature}" for name, feature in FEATURES.items() if name in selection.packages]
@@ -166,7 +170,7 @@ def main(commit: str) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2:
+    if len(sys.argv) != 2 or sys.argv[1].startswith("-"):
         sys.exit(__doc__)
     try:
         main(sys.argv[1])

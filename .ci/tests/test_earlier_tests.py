@@ -13,8 +13,8 @@ LISTED = [AllowedFailure("sql-short", "errors: a wrong name", "no such column", 
 NOT_FAILED = "listed, but it has not failed in that way"
 
 
-def problems(printed: str, exit_code: int = 1) -> list[str]:
-    return [problem.partition(":")[0] for problem in unexpected(printed_outcomes(printed, exit_code), LISTED)]
+def problems(printed: str, ending: str = "the end\n") -> list[str]:
+    return [problem.partition(":")[0] for problem in unexpected(printed_outcomes(printed + ending, "^the end$"), LISTED)]
 
 
 class EarlierTests(unittest.TestCase):
@@ -25,11 +25,14 @@ class EarlierTests(unittest.TestCase):
         self.assertEqual(problems("FAIL errors: a wrong name: exit code 101\nok   no such column\n"), ["not listed", NOT_FAILED])
 
     def test_listed_check_may_not_pass(self) -> None:
-        self.assertEqual(problems("ok   errors: a wrong name\n", 0), [NOT_FAILED])
+        self.assertEqual(problems("ok   errors: a wrong name\n"), [NOT_FAILED])
 
     def test_lane_fails_if_it_crashes_or_checks_nothing(self) -> None:
-        for printed, exit_code in (("ok   first\nTraceback", 1), ("0 passed, 0 failed\n", 0)):
-            self.assertIn("not listed", problems(printed, exit_code))
+        self.assertEqual(problems("FAIL errors: a wrong name: no such column\n", "Killed\n"), ["not listed"])
+        self.assertEqual(problems(""), ["not listed", NOT_FAILED])
+
+    def test_entry_allows_one_failure(self) -> None:
+        self.assertEqual(problems("FAIL errors: a wrong name: no such column\nFAIL errors: a wrong name in a join: no such column\n"), ["not listed"])
 
     def test_each_entry_has_a_cause_and_a_reason(self) -> None:
         listing = ALLOWED.read_text()

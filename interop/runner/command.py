@@ -313,7 +313,7 @@ def _parse(arguments):
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
                                        "`elections` of mixed; `move` of kill9; of drill, events such as kill+store-down,switch; of sql, parts such as errors,duckdb; "
                                        "of neighbours, parts such as replay,memory; of stored, parts such as sql,stamps; of view-figures, parts such as streams,idle; "
-                                       "of earlier-tests, lanes and `sql-scripts`")
+                                       "of earlier-tests, parts such as sql-scripts,stored")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
                         help="only fetch Apache Kafka's jars and print their classpath")
     parser.add_argument("--sources", type=pathlib.Path, metavar="DIRECTORY",

@@ -1,9 +1,14 @@
 """Runs a lane with the runner of another tree: `lane_driver.py TREE LANE`. Without a lane, it prints the lanes of that tree's gate.
 
-A lane normally ends at its first failure. Here it goes on, so that a listed failure hides no later check.
+A lane normally ends at its first failure. Here it goes on, so that a listed failure hides no later check of the runner.
 """
 import importlib
 import sys
+from collections.abc import Callable
+
+
+def _going_on(check: Callable[..., bool]) -> Callable[..., bool]:
+    return lambda *arguments, **options: check(*arguments, **options) or True
 
 
 def main(tree: str, *lanes: str) -> int:
@@ -12,8 +17,8 @@ def main(tree: str, *lanes: str) -> int:
     if not lanes:
         print(*command.GATE)
         return 0
-    check = command.Tally.check
-    command.Tally.check = lambda *arguments: check(*arguments) or True
+    command.Tally.check = _going_on(command.Tally.check)
+    command.Tally.run_program = _going_on(command.Tally.run_program)
     command.GATE[:] = lanes
     return int(command.main(["--gate"]))
 

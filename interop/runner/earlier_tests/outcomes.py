@@ -34,17 +34,22 @@ def allowed_failures(listing: str, commit: str) -> list[AllowedFailure]:
     return failures
 
 
-def printed_outcomes(printed: str, exit_code: int) -> list[CheckOutcome]:
-    """Reads what a lane has printed. A lane that ends badly without naming a check, or that checks nothing, has failed too."""
+def printed_outcomes(printed: str, last_line: str) -> list[CheckOutcome]:
+    """Reads what a lane has printed. A lane that checks nothing, or that ends before the pattern of its last line, has failed too."""
     _, *pieces = re.split(r"^(ok|FAIL|n/a) +", printed, flags=re.M)
     outcomes = [CheckOutcome(mark == "ok", text.strip()) for mark, text in zip(pieces[::2], pieces[1::2], strict=True) if mark != "n/a"]
-    if not outcomes or (exit_code and all(outcome.has_passed for outcome in outcomes)):
-        outcomes.append(CheckOutcome(False, f"the lane: exit code {exit_code} after {len(outcomes)} checks: {printed[-2000:]}"))
+    if not outcomes or not re.search(last_line, printed, re.M):
+        outcomes.append(CheckOutcome(False, f"the run has ended after {len(outcomes)} checks: {printed[-2000:]}"))
     return outcomes
 
 
 def unexpected(outcomes: Sequence[CheckOutcome], allowed: Sequence[AllowedFailure]) -> list[str]:
-    """Returns each failure that is not listed, and each listed failure that has not occurred."""
+    """Returns each failure that is not listed, and each listed failure that has not occurred. An entry allows one failure."""
     failures = [outcome.text for outcome in outcomes if not outcome.has_passed]
-    broken = [f"not listed: {failure}" for failure in failures if not any(entry.covers(failure) for entry in allowed)]
-    return broken + [f"listed, but it has not failed in that way: {entry.check}" for entry in allowed if not any(map(entry.covers, failures))]
+    absent = []
+    for entry in allowed:
+        if failure := next(filter(entry.covers, failures), None):
+            failures.remove(failure)
+        else:
+            absent.append(f"listed, but it has not failed in that way: {entry.check}")
+    return [f"not listed: {failure}" for failure in failures] + absent

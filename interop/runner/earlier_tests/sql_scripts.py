@@ -33,7 +33,7 @@ def run(tree: pathlib.Path, folder: pathlib.Path) -> list[CheckOutcome]:
 def _script(script: pathlib.Path) -> list[CheckOutcome]:
     done = processes.run([ottla_binary(), "sql", "test", script.name], cwd=script.parent)
     as_lane = re.sub(r"^(passed|FAILED): ", lambda mark: f"{'ok' if mark[1] == 'passed' else 'FAIL'} {script.name}: ", done.stdout, flags=re.M)
-    return printed_outcomes(as_lane + done.stderr, done.returncode)
+    return printed_outcomes(as_lane + done.stderr, r"\d+ tests? (passed\.|failed)$")
 
 
 @processes.scope()
@@ -52,6 +52,7 @@ def _queries(file: pathlib.Path, folder: pathlib.Path) -> list[CheckOutcome]:
         # Each statement has a session of its own.
         if record["sql"].startswith("SET "):
             settings += f"{record['sql']};"
+    assert outcomes, f"{file.name} has no record in the format of sqllogictest"
     return outcomes
 
 

@@ -31,19 +31,19 @@ pub(crate) struct Program {
 
 /// Writes `ottla` and `ottla.debug` to `dir`. Builds the program, unless one is given.
 pub(crate) fn program(root: &Path, options: &Options, dir: &Path) -> Result<Program, String> {
-    match &options.binary {
-        Some(given) => split(given, dir),
-        None if options.profile == ProfileChoice::None => split(&build(root, None, &[])?, dir),
-        None => split(&build_by_profile(root, options, dir)?, dir),
+    match (&options.binary, options.profile) {
+        (Some(given), _) => split(given, dir),
+        (None, Some(choice)) => split(&build_by_profile(root, choice, &options.out, dir)?, dir),
+        (None, None) => split(&build(root, None, &[])?, dir),
     }
 }
 
-fn build_by_profile(root: &Path, options: &Options, work: &Path) -> Result<PathBuf, String> {
+fn build_by_profile(root: &Path, choice: ProfileChoice, out: &Path, work: &Path) -> Result<PathBuf, String> {
     let epoch = archive::epoch(root)?;
-    let profile = options.profile.path(&options.out, epoch);
-    if profile != profile_path(&options.out, epoch) {
+    let profile = choice.path(out, epoch);
+    if profile != profile_path(out, epoch) {
         eprintln!(
-            "The profile {} of another commit is used, so changed functions have no counts. --release trains this commit.",
+            "The profile {} of another commit is used, so the code that has changed since then has no counts. --release trains this commit.",
             profile.display()
         );
     } else if profile.exists() {

@@ -29,7 +29,8 @@ const OPTIONS: &str = "[--binary PATH | --release | --no-training] [--out DIRECT
 pub(crate) struct Options {
     /// `--binary`: a program to ship in place of a new build. It is compressed quickly.
     pub(crate) binary: Option<PathBuf>,
-    profile: ProfileChoice,
+    /// None with `--no-training`, which builds the program once and without a profile.
+    profile: Option<ProfileChoice>,
     /// `--out`: the folder of the results, as an absolute path.
     pub(crate) out: PathBuf,
 }
@@ -50,19 +51,24 @@ struct Release<'a> {
 
 impl Options {
     /// Reads the words of [`OPTIONS`].
-    pub(crate) fn parse(root: &Path, mut words: &[&str]) -> Result<Options, String> {
-        let mut options = Options { binary: None, profile: ProfileChoice::Latest, out: root.join("target/package") };
-        let absolute = |path: &str| std::path::absolute(path).map_err(|error| format!("find {path:?}: {error}"));
-        while !words.is_empty() {
-            let has_program = options.binary.is_some() || options.profile != ProfileChoice::Latest;
-            match words {
-                ["--binary", path, ..] if !has_program => options.binary = Some(absolute(path)?),
-                ["--release", ..] if !has_program => options.profile = ProfileChoice::OfThisCommit,
-                ["--no-training", ..] if !has_program => options.profile = ProfileChoice::None,
-                ["--out", path, ..] => options.out = absolute(path)?,
-                _ => return Err(format!("{}: the options are {OPTIONS}", words.join(" "))),
+    pub(crate) fn parse(root: &Path, words: &[&str]) -> Result<Options, String> {
+        let latest = Some(ProfileChoice::Latest);
+        let mut options = Options { binary: None, profile: latest, out: root.join("target/package") };
+        let usage = || format!("{}: the options are {OPTIONS}", words.join(" "));
+        let absolute = |path: Option<&&str>| {
+            let path = path.ok_or_else(usage)?;
+            std::path::absolute(path).map_err(|error| format!("find {path:?}: {error}"))
+        };
+        let mut rest = words.iter();
+        while let Some(word) = rest.next() {
+            let has_program = options.binary.is_some() || options.profile != latest;
+            match *word {
+                "--binary" if !has_program => options.binary = Some(absolute(rest.next())?),
+                "--release" if !has_program => options.profile = Some(ProfileChoice::OfThisCommit),
+                "--no-training" if !has_program => options.profile = None,
+                "--out" => options.out = absolute(rest.next())?,
+                _ => return Err(usage()),
             }
-            words = &words[if matches!(words[0], "--binary" | "--out") { 2 } else { 1 }..];
         }
         Ok(options)
     }

@@ -13,8 +13,6 @@ pub(super) enum ProfileChoice {
     Latest,
     /// `--release`: no function of a published program may lack its counts.
     OfThisCommit,
-    /// `--no-training`: the program is built once, without a profile.
-    None,
 }
 
 impl ProfileChoice {
@@ -22,7 +20,7 @@ impl ProfileChoice {
     /// No two trainings give the same profile, so the commit's own profile always comes first.
     pub(super) fn path(self, out: &Path, epoch: u64) -> PathBuf {
         let own = profile_path(out, epoch);
-        if self != ProfileChoice::Latest || own.exists() {
+        if self == ProfileChoice::OfThisCommit || own.exists() {
             return own;
         }
         let epoch_of = |file: PathBuf| {
@@ -98,7 +96,7 @@ mod tests {
     #[test]
     fn only_a_release_trains_although_another_commit_has_a_profile() {
         let out = std::env::temp_dir().join(format!("ottla-profiles-{}", std::process::id()));
-        let chosen = |words: &[&str], epoch| Options::parse(&out, words).unwrap().profile.path(&out, epoch);
+        let chosen = |words: &[&str], epoch| Options::parse(&out, words).unwrap().profile.unwrap().path(&out, epoch);
         assert_eq!(chosen(&[], 30), profile_path(&out, 30));
         for file in [profile_path(&out, 9), profile_path(&out, 20), out.join("ottla-other-25.profdata")] {
             shell::write(&file, "", 0o644).unwrap();
@@ -114,7 +112,7 @@ mod tests {
     fn options_name_one_way_to_the_program() {
         let parsed = |words: &[&str]| Options::parse(Path::new("."), words).map(|options| options.profile);
 
-        assert_eq!(parsed(&["--no-training", "--out", "a"]), Ok(ProfileChoice::None));
+        assert_eq!(parsed(&["--no-training", "--out", "a"]), Ok(None));
         assert!(parsed(&["--release", "--no-training"]).is_err() && parsed(&["--binary", "a", "--release"]).is_err());
         assert!(parsed(&["--out"]).is_err());
     }
