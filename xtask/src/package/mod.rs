@@ -18,18 +18,19 @@ use binary::Program;
 use for_tests::Contents;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use training::ProfileChoice;
 
 /// The version of the workspace.
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-const NO_TRAINING: &str = "--no-training";
+const OPTIONS: &str = "[--binary PATH | --release | --no-training] [--out DIRECTORY]";
 
 /// The options of a task that ships the program.
 pub(crate) struct Options {
     /// `--binary`: a program to ship in place of a new build. It is compressed quickly.
     pub(crate) binary: Option<PathBuf>,
-    /// False with `--no-training`, which builds the program once and without a profile.
-    is_trained: bool,
+    /// None with `--no-training`, which builds the program once and without a profile.
+    profile: Option<ProfileChoice>,
     /// `--out`: the folder of the results, as an absolute path.
     pub(crate) out: PathBuf,
 }
@@ -49,21 +50,24 @@ struct Release<'a> {
 }
 
 impl Options {
-    /// Reads `--binary PATH`, `--no-training` and `--out DIRECTORY`.
+    /// Reads the words of [`OPTIONS`].
     pub(crate) fn parse(root: &Path, words: &[&str]) -> Result<Options, String> {
-        let mut options =
-            Options { binary: None, is_trained: !words.contains(&NO_TRAINING), out: root.join("target/package") };
-        let absolute = |path: &str| std::path::absolute(path).map_err(|error| format!("find {path:?}: {error}"));
-        for pair in Vec::from_iter(words.iter().copied().filter(|word| *word != NO_TRAINING)).chunks(2) {
-            match pair {
-                ["--binary", path] => options.binary = Some(absolute(path)?),
-                ["--out", path] => options.out = absolute(path)?,
-                _ => {
-                    return Err(format!(
-                        "{}: the options are --binary PATH, {NO_TRAINING} and --out DIRECTORY",
-                        pair.join(" ")
-                    ));
-                }
+        let latest = Some(ProfileChoice::Latest);
+        let mut options = Options { binary: None, profile: latest, out: root.join("target/package") };
+        let usage = || format!("{}: the options are {OPTIONS}", words.join(" "));
+        let absolute = |path: Option<&&str>| {
+            let path = path.ok_or_else(usage)?;
+            std::path::absolute(path).map_err(|error| format!("find {path:?}: {error}"))
+        };
+        let mut rest = words.iter();
+        while let Some(word) = rest.next() {
+            let has_program = options.binary.is_some() || options.profile != latest;
+            match *word {
+                "--binary" if !has_program => options.binary = Some(absolute(rest.next())?),
+                "--release" if !has_program => options.profile = Some(ProfileChoice::OfThisCommit),
+                "--no-training" if !has_program => options.profile = None,
+                "--out" => options.out = absolute(rest.next())?,
+                _ => return Err(usage()),
             }
         }
         Ok(options)
