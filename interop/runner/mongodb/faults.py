@@ -37,26 +37,28 @@ def malformed(rig: Rig) -> None:
 
 
 def alternating(rig: Rig) -> None:
-    """Each write needs the unique value that the delete before it frees. The second sink meets a server without `bulkWrite`."""
+    """Each write needs the unique value that the delete before it frees. Two sinks meet a server without `bulkWrite` of 8.0."""
     topic = f"alternating-{rig.server.port}"
     rig.produce(topic, texts(*(record for n in range(200) for record in (({"_id": n - 1}, None), ({"_id": n}, {"n": n, "seat": 1})))))
-    lacking = {"failCommands": ["bulkWrite"], "errorCode": 59, "appName": "before8"}
-    rig.client.admin.command("configureFailPoint", "failCommand", mode="alwaysOn", data=lacking)
     deletes = {}
     with SinkWorker(rig.node, topic) as worker:
-        for server in ("since8", "before8"):
+        for server, code in (("since8", None), ("before7", 59), ("only7", 40415)):
+            lacking = {"failCommands": ["bulkWrite"], "errorCode": code, "appName": server}
+            refused = rig.client.admin.command("configureFailPoint", "failCommand", mode="alwaysOn", data=lacking)["count"] if code else None
             name = f"{topic}-{server}"
             rig.client[server].create_collection(topic, validator={"n": {"$ne": 100}}).create_index("seat", unique=True)
             before = _commands(rig, "delete")
             settings = DELETES | ids("ProvidedInKey") | dead_letters(f"{name}.dead") | {"connection.uri": f"{rig.server.uri}/?appName={server}"}
+            settings["consumer.override.max.poll.records"] = "100"
             worker.configure(name, rig.sink(server, topic, settings))
             worker.wait_for_commit(name, 400)
             deletes[server] = _commands(rig, "delete") - before
             assert numbers(rig, server, topic, 1) == [199]
             (letter,) = rig.consume(f"{name}.dead")
             assert letter.key == b'{"_id": 100}' and b"error 121" in letter.headers[REASON], letter
-    rig.client.admin.command("configureFailPoint", "failCommand", mode="off")
-    assert deletes["since8"] < 20 and deletes["before8"] >= 200, deletes
+            count = rig.client.admin.command("configureFailPoint", "failCommand", mode="off")["count"]
+            assert refused is None or count - refused == 1, f"{server} has got bulkWrite {count - refused} times"
+    assert deletes["since8"] < 20 and min(deletes["before7"], deletes["only7"]) >= 200, deletes
 
 
 def alternating_collections(rig: Rig) -> None:

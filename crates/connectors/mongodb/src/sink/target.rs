@@ -16,8 +16,8 @@ const DUPLICATE_KEY: i32 = 11000;
 /// The most names of missing collections that an offset keeps.
 const MISSING_MAX: i32 = 100;
 const NOT_IN_TRANSACTION: i32 = 263;
-/// The codes of a server that lacks a command.
-const NO_COMMAND: [i32; 2] = [59, 115];
+/// The codes of a server that lacks a command. MongoDB 7.0 has an earlier `bulkWrite`, and reports an unknown field.
+const NO_COMMAND: [i32; 3] = [59, 115, 40415];
 /// The codes with which one statement makes its whole command fail: bad values, types, depths, sizes and names.
 const OF_STATEMENT: [i32; 8] = [2, 9, 14, 15, 22, 73, 10334, 13297];
 /// The codes of single statements that any other statement would get too: rights, views, quotas, blocked writes, full disks.
