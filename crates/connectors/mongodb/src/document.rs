@@ -91,3 +91,10 @@ pub(crate) fn malformed(error: impl Display) -> BadRecord {
 pub(crate) fn too_deep() -> BadRecord {
     bad(format_args!("the document has more than {DEPTH_MAX} levels"))
 }
+
+/// Returns the ms since 1970 of a BSON date. `jiff::Timestamp` ends before the popular date 9999-12-31.
+pub(crate) fn epoch_millis(wall: jiff::civil::DateTime, offset: jiff::tz::Offset) -> Option<i64> {
+    let since_epoch =
+        wall.duration_since(jiff::civil::date(1970, 1, 1).into()) - offset.duration_since(jiff::tz::Offset::UTC);
+    since_epoch.as_nanos().div_euclid(1_000_000).try_into().ok()
+}

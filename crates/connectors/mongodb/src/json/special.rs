@@ -2,7 +2,8 @@
 
 use crate::document::{self, Checked, bad, fields, get};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use jiff::tz::TimeZone;
+use jiff::fmt::temporal::Pieces;
+use jiff::tz::Offset;
 use mongodb::bson::RawBsonRef::{self as Ref, Document, Int32, Int64, String as Text};
 use mongodb::bson::oid::ObjectId;
 use mongodb::bson::{
@@ -105,11 +106,9 @@ fn integer(value: Ref<'_>) -> Option<i64> {
 
 fn date(value: Ref<'_>) -> Option<i64> {
     let Text(text) = value else { return integer(value) };
-    let instant = match text.len() {
-        10 => TimeZone::UTC.to_timestamp(text.parse().ok()?).ok()?,
-        _ => text.parse::<jiff::Timestamp>().ok()?,
-    };
-    instant.as_nanosecond().div_euclid(1_000_000).try_into().ok()
+    let pieces = Pieces::parse(text).ok()?;
+    let offset = if text.len() == 10 { Offset::UTC } else { pieces.to_numeric_offset()? };
+    document::epoch_millis(pieces.date().to_datetime(pieces.time().unwrap_or_default()), offset)
 }
 
 fn binary(data: Ref<'_>, subtype: Ref<'_>) -> Option<RawBson> {

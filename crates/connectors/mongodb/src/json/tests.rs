@@ -76,3 +76,12 @@ fn pointer_is_written_with_its_parts() {
     let written = Style::Strict.document(&RawDocumentBuf::from_bytes(stored).unwrap()).unwrap();
     assert_eq!(written, r#"{"a": {"$ref": "c", "$id": {"$oid": "111111111111111111111111"}}}"#);
 }
+
+#[test]
+fn date_may_be_the_first_or_the_last_of_sql() {
+    let millis = |text: &str| {
+        document(&format!("{{a: ISODate('{text}')}}")).unwrap().get_datetime("a").unwrap().timestamp_millis()
+    };
+    let texts = ["0001-01-01", "9999-12-31", "9999-12-31T23:59:59.999999Z", "9999-12-31T23:59:59.999+01:00"];
+    assert_eq!(texts.map(millis), [-62_135_596_800_000, 253_402_214_400_000, 253_402_300_799_999, 253_402_297_199_999]);
+}

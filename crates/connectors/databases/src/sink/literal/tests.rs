@@ -41,6 +41,8 @@ fn postgres_gets_infinity_and_all_its_years_from_each_time_mode() {
         time.ZonedTimestamp | -0043-03-15T12:00:00.000000Z | timestamptz | '0044-03-15 12:00:00 BC'
         time.ZonedTimestamp | 0000-02-29T00:00:00Z         | timestamptz | '0001-02-29 00:00:00 BC'
         time.ZonedTimestamp | +20000-01-01T00:00:00.00Z    | timestamptz | '20000-01-01 00:00:00'
+        time.ZonedTimestamp | 9999-12-31T23:59:59.999999+01:00 | timestamptz | '9999-12-31 22:59:59.999999'
+        time.ZonedTimestamp | 0001-01-01T00:00:00-01:00    | timestamptz | '0001-01-01 01:00:00'
         time.ZonedTimestamp | -infinity                    | timestamptz | '-infinity'";
     check(Postgres, table);
 }

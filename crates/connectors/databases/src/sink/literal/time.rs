@@ -5,8 +5,8 @@ use super::{Conversion, Literals};
 use crate::connection::Dialect;
 use crate::connection::calendar::{DAY, INFINITY, MILLISECOND, SECOND, date_text, datetime_text, instant, local};
 use crate::sink::meaning::Meaning;
-use jiff::Timestamp;
 use jiff::civil::DateTime;
+use jiff::fmt::temporal::Pieces;
 use jiff::tz::TimeZone;
 use ottla_connector::Value;
 use ottla_connector::data::BadRecord;
@@ -60,7 +60,7 @@ impl Literals<'_> {
             (Meaning::IsoZonedTime, _) if self.dialect == Dialect::MySql => return Ok(Some(bare.to_owned())),
             (Meaning::IsoInstant | Meaning::IsoWall | Meaning::IsoDate, "infinity") => Some(INFINITE),
             (Meaning::IsoInstant | Meaning::IsoWall | Meaning::IsoDate, "-infinity") => Some(-INFINITE),
-            (Meaning::IsoInstant, _) if bare == text => text.parse().ok().map(Timestamp::as_nanosecond),
+            (Meaning::IsoInstant, _) if bare == text => parse_with_offset(text),
             (Meaning::IsoInstant | Meaning::IsoWall | Meaning::IsoDate, _) => parse(bare),
             _ => None,
         };
@@ -123,6 +123,12 @@ fn parse(text: &str) -> Option<i128> {
     let year = i128::from(year.parse::<i32>().ok()?) - 2000;
     let shifted = format!("{}{rest}", 2000 + year.rem_euclid(CYCLE_YEARS)).parse().ok()?;
     Some(instant(&TimeZone::UTC, shifted) + year.div_euclid(CYCLE_YEARS) * CYCLE)
+}
+
+/// Reads a timestamp that ends with its offset from UTC.
+fn parse_with_offset(text: &str) -> Option<i128> {
+    let pieces = Pieces::parse(text).ok()?;
+    Some(instant(&TimeZone::fixed(pieces.to_numeric_offset()?), pieces.date().to_datetime(pieces.time()?)))
 }
 
 /// Intervals and MySQL's times may be negative and longer than a day.

@@ -1,7 +1,8 @@
 //! Parses times by a pattern of Java's `DateTimeFormatter`, which unlike `SimpleDateFormat` has optional parts and fractions.
 
+use crate::document::epoch_millis;
 use jiff::civil::DateTime;
-use jiff::tz::{Offset, TimeZone};
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 use ottla_connector::{Done, Fault};
 use std::iter::Peekable;
 use std::str::Chars;
@@ -59,7 +60,11 @@ impl DatePattern {
             jiff::civil::Time::new(small(hour)?, small(parsed.minute)?, small(parsed.second)?, parsed.nanosecond)
                 .ok()?;
         let zone = parsed.offset.map(TimeZone::fixed).or(parsed.zone).unwrap_or(TimeZone::UTC);
-        zone.to_timestamp(DateTime::from_parts(date, time)).ok()?.as_nanosecond().div_euclid(1_000_000).try_into().ok()
+        let wall = DateTime::from_parts(date, time);
+        let (AmbiguousOffset::Unambiguous { offset }
+        | AmbiguousOffset::Gap { before: offset, .. }
+        | AmbiguousOffset::Fold { before: offset, .. }) = zone.to_ambiguous_timestamp(wall).offset();
+        epoch_millis(wall, offset)
     }
 }
 
@@ -165,5 +170,17 @@ impl Parsed<'_> {
         self.rest = self.rest.strip_prefix(':').unwrap_or(self.rest);
         let minutes = if self.rest.starts_with(|digit: char| digit.is_ascii_digit()) { self.number(2, 2)? } else { 0 };
         Offset::from_seconds(sign * (hours * 3600 + minutes * 60)).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pattern_reads_the_first_and_the_last_time_of_sql() {
+        let pattern = DatePattern::new("yyyy-MM-dd HH:mm:ss.SSSSSS", "").unwrap();
+        let millis = ["0001-01-01 00:00:00.000000", "9999-12-31 23:59:59.999999"].map(|text| pattern.parse(text));
+        assert_eq!(millis, [Some(-62_135_596_800_000), Some(253_402_300_799_999)]);
     }
 }
