@@ -29,6 +29,8 @@ pub(super) struct Layout {
     attributes: Vec<Attribute>,
     /// The columns of the primary key, or else of the first unique index.
     key: Vec<String>,
+    /// Whether two rows can have one key until the end of their transaction.
+    pub(super) is_key_deferrable: bool,
 }
 
 #[derive(Clone, Default)]
@@ -98,7 +100,8 @@ impl Layout {
                 composite,
             });
         }
-        Ok(Layout { oid, id, attributes, key: key(connection, oid).await? })
+        let (key, is_key_deferrable) = key(connection, oid).await?;
+        Ok(Layout { oid, id, attributes, key, is_key_deferrable })
     }
 
     /// Returns the cast for a literal of a column. The server infers all types but composite ones.
@@ -123,7 +126,8 @@ impl Layout {
         let had_other_primary_key = relation.identity == b'd' && !identity.is_empty() && !is_identity;
         let is_current = !self.key.is_empty() && self.key.iter().all(is_logged) && !had_other_primary_key;
         let key = if is_current { self.key.clone() } else { identity };
-        Layout { oid: self.oid, id: self.id.clone(), attributes: attributes.collect(), key }
+        let is_key_deferrable = is_current && self.is_key_deferrable;
+        Layout { oid: self.oid, id: self.id.clone(), attributes: attributes.collect(), key, is_key_deferrable }
     }
 
     /// Returns a generated column of the key that the log lacks.
@@ -227,17 +231,23 @@ impl Shape {
     }
 }
 
-async fn key(connection: &mut Connection, oid: u32) -> Done<Vec<String>> {
+/// Returns the columns of the key, and whether it is deferrable.
+async fn key(connection: &mut Connection, oid: u32) -> Done<(Vec<String>, bool)> {
     // The columns of INCLUDE have no operator class.
     let query = format!(
-        "SELECT array_agg(attname::text ORDER BY place) \
+        "SELECT array_agg(attname::text ORDER BY place), bool_and(indimmediate) \
          FROM pg_index JOIN pg_class c ON c.oid = indexrelid \
            CROSS JOIN generate_subscripts(indclass, 1) place \
            JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[place] \
          WHERE indrelid = {oid} AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL \
          GROUP BY relname, indisprimary ORDER BY indisprimary DESC, relname LIMIT 1"
     );
-    Ok(connection.rows(&query).await?.pop().map(|[names]| texts(&names)).unwrap_or_default())
+    Ok(connection
+        .rows(&query)
+        .await?
+        .pop()
+        .map(|[names, immediate]| (texts(&names), immediate == "f"))
+        .unwrap_or_default())
 }
 
 async fn read_types(connection: &mut Connection, oids: Vec<u32>) -> Done<Types> {

@@ -3,6 +3,7 @@
 //! Why no change is lost: the slot advances only to the field `lsn_commit` of an offset that Kafka has committed. That
 //! field moves only behind a commit, or by a keepalive between transactions, so all changes before it are records.
 
+mod arrivals;
 mod messages;
 mod place;
 mod tables;
@@ -16,6 +17,7 @@ use super::settings::FlushMode;
 use super::wire::pgoutput::{self, Message, Relation, Tuple};
 use super::wire::{Connection, Received, Replication, Status};
 use crate::changes::{Event, Offset, Operation, Origin, Position, Stream, TableId, Transaction};
+use arrivals::HeldArrivals;
 use ottla_connector::{Done, host};
 use ottla_host::Monotonic;
 use place::{Mark, Step};
@@ -40,6 +42,7 @@ pub(crate) struct PostgresStream {
     connection: Connection,
     messages: Arc<Messages>,
     tables: Tables,
+    arrivals: HeldArrivals,
     place: Place,
     open: Option<Open>,
     /// The last event, or the last message that was dropped.
@@ -57,6 +60,8 @@ struct Open {
     upstream: Option<(String, u64)>,
     /// When the wait for its commit ends, for all its tables.
     awaited_until: Option<Monotonic>,
+    /// The position behind its commit, once that has arrived.
+    end: Option<u64>,
 }
 
 /// The flushed log may end inside a record, and keepalives report only the end of the record before it.
@@ -83,6 +88,7 @@ impl PostgresStream {
         let (tables, mark, tail) = Default::default();
         Ok(PostgresStream {
             open: None,
+            arrivals: HeldArrivals::default(),
             micros: host().clock.wall().0 * 1000,
             xmin: (None, Monotonic(0)),
             server,
@@ -112,9 +118,9 @@ impl PostgresStream {
         match message {
             Message::Begin { xid, committed_us } => return self.begin(lsn, xid, committed_us).await.map(Some),
             Message::Commit { end } => {
-                self.mark = Mark { lsn: end, number: 0 };
-                self.place.complete(end, self.open.take().map(|open| open.xid), self.micros);
-                return Ok(Some(Event::Commit { micros: self.micros }));
+                self.arrivals.release_all();
+                let Some(open) = &mut self.open else { return Ok(Some(self.commit(end))) };
+                open.end = Some(end);
             }
             Message::Origin { name, lsn } => {
                 self.open.iter_mut().for_each(|open| open.upstream = Some((name.into(), lsn)))
@@ -137,13 +143,30 @@ impl PostgresStream {
     }
 
     async fn begin(&mut self, lsn: u64, xid: u32, micros: i64) -> Done<Event> {
-        self.open = Some(Open { xid, upstream: None, awaited_until: None });
+        self.open = Some(Open { xid, upstream: None, awaited_until: None, end: None });
         (self.mark, self.micros) = (Mark { lsn, number: 0 }, micros);
         if !self.server.settings.xmin_interval.is_zero() {
             Box::pin(self.read_xmin()).await?;
         }
         let id = if self.server.common.has_transaction_metadata { xid.to_string() } else { String::new() };
         Ok(Event::Begin { transaction: Transaction { origin: 0, number: xid.into() }, id, micros })
+    }
+
+    fn commit(&mut self, end: u64) -> Event {
+        self.mark = Mark { lsn: end, number: 0 };
+        self.place.complete(end, self.open.take().map(|open| open.xid), self.micros);
+        Event::Commit { micros: self.micros }
+    }
+
+    /// Returns an event that precedes the next message. Released rows count as further changes at the last position.
+    fn due_event(&mut self) -> Option<Event> {
+        while let Some(insert) = self.arrivals.next_released() {
+            if self.pass(Step::Insert, self.mark.lsn, 1) {
+                return Some(Event::Change(insert));
+            }
+        }
+        let end = self.open.as_ref()?.end?;
+        Some(self.commit(end))
     }
 
     /// The server sends a transaction when its commit is in the log. Other sessions see it later, with a synchronous
@@ -164,7 +187,12 @@ impl PostgresStream {
                 host.sleep(COMMIT_POLL).await;
             }
         }
-        self.tables.learn(relation, &mut self.connection, &self.server).await
+        let earlier = self.tables.described(relation.oid);
+        self.tables.learn(relation, &mut self.connection, &self.server).await?;
+        if let Some(earlier) = earlier.filter(|earlier| self.tables.described(relation.oid).as_ref() != Some(earlier)) {
+            self.arrivals.release_table(&earlier.id);
+        }
+        Ok(())
     }
 
     async fn read_xmin(&mut self) -> Done {
@@ -203,11 +231,14 @@ impl PostgresStream {
             Operation::Delete => Step::Delete,
         };
         let is_new = self.pass(step, lsn, 1);
-        let (Some(table), true, [old, new]) = (self.tables.get(oid)?, is_new, rows) else { return Ok(None) };
+        let Some(table) = self.tables.get(oid)?.filter(|table| is_new || table.shares_keys) else { return Ok(None) };
+        let [old, new] = rows;
         if let Some(new) = new.as_ref().filter(|new| table.lacks_label(new)) {
             Box::pin(table.refresh(new, &mut self.connection, &self.server)).await?;
         }
-        Ok(Some(Event::Change(table.change(operation, old, new, &self.server)?)))
+        let change = table.change(operation, old, new, &self.server)?;
+        let change = if table.shares_keys { self.arrivals.admit(change) } else { Some(change) };
+        Ok(change.filter(|_| is_new).map(Event::Change))
     }
 
     fn truncate(&mut self, lsn: u64, oids: &[u32]) -> Done<Option<Event>> {
@@ -215,6 +246,7 @@ impl PostgresStream {
         for oid in oids {
             tables.extend(self.tables.get(*oid)?.map(|logged| logged.table()));
         }
+        tables.iter().for_each(|table| drop(self.arrivals.take_table(&table.id)));
         Ok((!tables.is_empty() && self.pass(Step::Truncate, lsn, tables.len())).then_some(Event::Truncate(tables)))
     }
 
@@ -227,6 +259,9 @@ impl PostgresStream {
 
 impl Stream for PostgresStream {
     async fn next(&mut self, mut wait: Duration) -> Done<Option<Event>> {
+        if let Some(event) = self.due_event() {
+            return Ok(Some(event));
+        }
         for _ in 0..READS_MAX {
             while let Some(received) = self.replication.buffered(&[(UNDEFINED_OBJECT, OLDER_SLOT)])? {
                 match received {
@@ -234,7 +269,8 @@ impl Stream for PostgresStream {
                         self.keepalive(lsn, sent_us, wants_reply).await?
                     }
                     Received::Data { lsn, message } => {
-                        if let Some(event) = self.event(lsn, pgoutput::decode(&message)?).await? {
+                        let event = self.event(lsn, pgoutput::decode(&message)?).await?;
+                        if let Some(event) = event.or_else(|| self.due_event()) {
                             return Ok(Some(event));
                         }
                     }

@@ -21,6 +21,8 @@ pub(super) struct Logged {
     /// The columns of the records' key that the old row of an update lacks.
     key_beside_identity: Vec<usize>,
     key_gap: Option<KeyGap>,
+    /// Whether two rows can have the key of one record, and the log tells them apart.
+    pub(super) shares_keys: bool,
 }
 
 impl Tables {
@@ -42,10 +44,17 @@ impl Tables {
             let key_gap = generated.map(KeyGap::Generated).or_else(|| KeyGap::of_identity(relation, &key));
             key.extend(&shape.table.key);
             key.retain(|at| relation.identity != b'f' && !relation.columns[*at].is_in_identity);
-            logged = Some(Logged { layout, shape, key_beside_identity: key, key_gap });
+            let shares_keys =
+                layout.is_key_deferrable && relation.identity == b'f' && !server.common.has_chosen_key(&shape.table);
+            logged = Some(Logged { layout, shape, key_beside_identity: key, key_gap, shares_keys });
         }
         self.0.insert(relation.oid, logged);
         Ok(())
+    }
+
+    /// Returns a captured table as the log has last described it.
+    pub(super) fn described(&self, oid: u32) -> Option<Arc<Table>> {
+        self.0.get(&oid)?.as_ref().map(Logged::table)
     }
 
     /// Returns None if the table is not captured.
