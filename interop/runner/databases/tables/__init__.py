@@ -4,7 +4,7 @@ import functools
 
 from ...connect import Checks
 from ..servers import MariaDb, MySql, Postgres
-from . import chance, copies, query, sink, tls
+from . import chance, copies, query, sink, ties, tls
 from .bench import on_bench
 
 
@@ -14,6 +14,7 @@ def checks(options: argparse.Namespace) -> Checks:
         found |= {
             f"sink into {kind.SCHEME}: modes, dead letters, a second writer, resets, bad input": on_bench(kind, sink.STORIES),
             f"query of {kind.SCHEME}: types, open transactions, equal timestamps, offsets": on_bench(kind, query.STORIES),
+            f"tied rows in {kind.SCHEME}: {options.rounds} random histories": functools.partial(ties.check, kind, options.rounds),
         }
     found["TLS in every mode"] = tls.modes
     for source, target in ((Postgres, MySql), (MySql, Postgres)):

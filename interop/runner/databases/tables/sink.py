@@ -3,6 +3,7 @@ import contextlib
 import signal
 
 from ...connect.worker import Worker
+from ...sinks.topics import dead_letters
 from ...waiting import until
 from .bench import JSON, WORKER, Bench, struct
 
@@ -67,6 +68,52 @@ def bad_rows_become_dead_letters(bench: Bench) -> None:
                          "errors.deadletterqueue.topic.replication.factor": "1"})
     bench.wait_for_rows("select n from picky order by n", [(at,) for at in range(len(bad))])
     assert len(bench.values("dead")) == len(bad), bench.values("dead")
+
+
+def record_that_spoils_its_whole_request_is_skipped(bench: Bench) -> None:
+    """The encoding lacks a character. In PostgreSQL a text is no `tsquery`, and in MySQL a row exceeds the largest packet."""
+    if bench.is_postgres:
+        bench.sql("create database narrow encoding 'LATIN1' template template0")
+    else:
+        bench.sql("create database narrow character set latin1; set global max_allowed_packet = 65536")
+    spoiled = [struct(word="5 😀", other="a"), struct(word="a", other="& &" if bench.is_postgres else "x" * 70000)]
+    good = struct(word="café", other="a")
+    bench.send("narrow", *enumerate([spoiled[0], good, *spoiled, good, spoiled[1], good]))
+    with contextlib.closing(bench.database.connect("narrow")) as narrow, narrow.cursor() as cursor:
+        def keys() -> list[int]:
+            cursor.execute("select id from narrow where word = 'café' order by id")
+            return [key for (key,) in cursor.fetchall()]
+
+        cursor.execute(f"create table narrow (id int primary key, word text, other {'tsquery' if bench.is_postgres else 'longtext'})")
+        url = bench.database.url.replace(bench.database.DATABASE, "narrow")
+        bench.sink("narrow", UPSERT | dead_letters(f"{bench.prefix}spoiled") | {"connection.url": url})
+        until("the other rows are written", lambda: keys() == [1, 4, 6], lambda: (keys(), bench.status("narrow")), pause_s=0.2)
+    assert len(bench.values("spoiled")) == 4, bench.values("spoiled")
+    if not bench.is_postgres:
+        bench.sql("set global max_allowed_packet = default")
+
+
+def foreign_key_that_is_added_later_loses_no_row(bench: Bench) -> None:
+    bench.sql("create table tree (id int primary key, parent int)")
+    bench.send("tree", (1, struct(parent=1)), (2, struct(parent=1)), (3, struct(parent=2)), (4, struct(parent=3)), (9, None))
+    bench.sink("tree", UPSERT)
+    bench.wait_for_rows("select count(*) from tree", [(4,)])
+    bench.sql("alter table tree add foreign key (parent) references tree (id) on delete cascade")
+    bench.send("tree", (9, None), (3, struct(parent=1)), (2, None))
+    bench.wait_for_rows("select * from tree order by id", [(1, 1), (3, 1), (4, 3)])
+
+
+def row_whose_parent_never_comes_is_bad(bench: Bench) -> None:
+    """Each record is a batch, so the orphan is rejected after its own batch. The row 2 only precedes its parent."""
+    settings = UPSERT | {"consumer.override.max.poll.records": "1"}
+    bench.sql("create table orphans (id int primary key, parent int, foreign key (parent) references orphans (id))")
+    bench.send("orphans", (2, struct(parent=1)), (1, struct(parent=1)), (3, struct(parent=9)))
+    bench.sink("orphans", settings)
+    bench.fails_with("orphans", "rejects offset 2", "errors.tolerance=all", "FAILED")
+    bench.send("orphans", (4, struct(parent=2)))
+    bench.sink("orphans", settings | dead_letters(f"{bench.prefix}orphaned"))
+    bench.wait_for_rows("select id from orphans order by id", [(1,), (2,), (4,)])
+    assert len(bench.values("orphaned")) == 1, bench.values("orphaned")
 
 
 def partitions_that_share_a_transaction_keep_their_own_fate(bench: Bench) -> None:
@@ -228,5 +275,6 @@ STORIES = [
     two_writers_apply_each_record_once, frozen_writer_blocks_its_successor_only_for_a_while,
     changed_offsets_reach_the_target, user_of_a_java_connector_needs_no_further_privilege, bad_input_names_its_remedy,
     topic_that_is_made_anew_is_read_from_its_start, second_unique_index_merges_no_keys, generated_key_is_left_to_the_database,
+    record_that_spoils_its_whole_request_is_skipped, foreign_key_that_is_added_later_loses_no_row, row_whose_parent_never_comes_is_bad,
     partitions_that_share_a_transaction_keep_their_own_fate, restart_of_the_database_is_outlasted,
 ]

@@ -17,7 +17,7 @@ pub(crate) use demands::Demands;
 pub(crate) use dialect::{Dialect, hex, unhex};
 pub(crate) use ottla_connector::class::Configured;
 pub(crate) use pool::{Lease, Pool};
-pub(crate) use session::{Cause, Driver, Failure, Session, TextRow};
+pub(crate) use session::{Cause, Driver, Failure, Session, TextRow, Violation};
 pub(crate) use tls::{Identity, SslMode, Store, Tls};
 pub(crate) use url::Url;
 pub(crate) use wait::awaiting;

@@ -7,10 +7,21 @@ use mysql_async::{Conn, QueryResult, TextProtocol};
 use ottla_connector::{Done, Fault};
 use std::sync::Arc;
 
+/// MySQL's errors for a value whose SQLSTATE does not show that: conversions, character sets, the size of a row,
+/// partitions, views, SIGNAL, the depth of cascades, spatial references, functional indexes and checks.
+const MYSQL_ROW_ERRORS: [u16; 30] = [
+    1118, 1265, 1267, 1270, 1271, 1300, 1301, 1364, 1366, 1369, 1525, 1526, 1643, 1644, 1748, 1977, 3008, 3548, 3643,
+    3751, 3752, 3753, 3819, 3854, 3903, 3904, 3905, 3906, 3907, 3988,
+];
+/// The most bytes that MySQL counts for a request beside its text.
+const PACKET_OVERHEAD: usize = 16;
+
 /// A connection. Dropping it rolls its transaction back.
 pub(crate) struct Session {
     pub(crate) driver: Driver,
     pub(crate) url: Arc<Url>,
+    /// MySQL's `max_allowed_packet`.
+    packet_bytes_max: Option<usize>,
 }
 
 pub(crate) enum Driver {
@@ -24,9 +35,16 @@ pub(crate) struct Failure {
     pub(crate) cause: Cause,
     /// The server's text.
     pub(crate) message: String,
-    /// Whether a unique index has the values of the row already.
-    pub(crate) is_duplicate: bool,
+    pub(crate) violation: Option<Violation>,
     fault: Fault,
+}
+
+/// A constraint that refuses a row because of other rows.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Violation {
+    /// A unique index or an exclusion constraint has the values of the row already.
+    Unique,
+    ForeignKey,
 }
 
 /// What must change for a statement to succeed.
@@ -69,11 +87,23 @@ impl Session {
             Dialect::Postgres => (Driver::Postgres(Client::open(&url).await?), &["SELECT 1".to_owned()][..]),
             Dialect::MySql => (Driver::MySql(mysql::connect(&url.endpoint).await?), url.setup.as_slice()),
         };
-        let mut session = Session { driver, url: url.clone() };
+        let mut session = Session { driver, url: url.clone(), packet_bytes_max: None };
         for statement in first {
             session.execute(statement).await?;
         }
+        if url.dialect == Dialect::MySql {
+            let limit = session.texts("SELECT @@max_allowed_packet").await?.pop();
+            session.packet_bytes_max = limit.and_then(|[bytes]| bytes.parse().ok());
+        }
         Ok(session)
+    }
+
+    /// Refuses a request for which the server would close the connection, often without a readable error.
+    pub(crate) fn check_size(&self, sql: &str) -> Result<(), Failure> {
+        let Some(limit) = self.packet_bytes_max.filter(|limit| sql.len() + PACKET_OVERHEAD > *limit) else {
+            return Ok(());
+        };
+        Err(Failure::new(Cause::Row, format!("a request of {} bytes exceeds max_allowed_packet={limit}", sql.len())))
     }
 
     pub(crate) fn dialect(&self) -> Dialect {
@@ -172,39 +202,63 @@ impl TextRow {
 }
 
 impl Failure {
+    /// Returns a failure that the client has found.
+    pub(crate) fn new(cause: Cause, message: String) -> Failure {
+        Failure { cause, violation: None, fault: Fault::Retry(message.clone()), message }
+    }
+
     pub(crate) fn of_postgres(endpoint: &Endpoint, error: ClientError) -> Failure {
         let refusal = match error {
             ClientError::Refused(refusal) => refusal,
             ClientError::Broken(fault) => {
-                return Failure { cause: Cause::Server, is_duplicate: false, message: fault.to_string(), fault };
+                return Failure { cause: Cause::Server, violation: None, message: fault.to_string(), fault };
             }
         };
         let state = refusal.sqlstate.as_str();
         let cause = match (state.get(..2), state) {
+            // A policy of row-level security refuses single rows.
+            (_, "42501") if refusal.routine == "ExecWithCheckOptions" => Cause::Row,
             (_, "42501") => Cause::Privilege,
             (_, "42P01" | "3F000") => Cause::NoTable,
             (_, "40001" | "40P01") => Cause::Conflict,
-            (Some("21" | "22" | "23" | "44"), _) | (_, "P0001" | "54000") => Cause::Row,
+            (Some("08" | "53" | "55" | "57" | "58"), _) => Cause::Server,
+            // Types such as tsvector report a bad value as a syntax error, and hstore and PostGIS as an internal one.
+            (Some("21" | "22" | "23" | "27" | "44" | "54" | "P0"), _) | (_, "42601" | "42602" | "42622" | "XX000") => {
+                Cause::Row
+            }
+            // A trigger can raise any state.
+            _ if refusal.routine == "exec_stmt_raise" => Cause::Row,
             (Some("42" | "0A"), _) => Cause::Definition,
             _ => Cause::Server,
         };
-        Failure { cause, is_duplicate: state == "23505", fault: refusal.fault(endpoint, &[]), message: refusal.message }
+        let violation = match state {
+            "23505" | "23P01" => Some(Violation::Unique),
+            "23001" | "23503" => Some(Violation::ForeignKey),
+            _ => None,
+        };
+        Failure { cause, violation, fault: refusal.fault(endpoint, &[]), message: refusal.message }
     }
 
     pub(crate) fn of_mysql(endpoint: &Endpoint, error: &mysql_async::Error) -> Failure {
         let fault = mysql::fault(endpoint, error);
         let mysql_async::Error::Server(server) = error else {
-            return Failure { cause: Cause::Server, is_duplicate: false, message: error.to_string(), fault };
+            return Failure { cause: Cause::Server, violation: None, message: error.to_string(), fault };
         };
         let cause = match (server.state.get(..2), server.code) {
             (_, 1044 | 1142 | 1143 | 1227) => Cause::Privilege,
             (_, 1046 | 1049 | 1146) => Cause::NoTable,
             (_, 1020 | 1205 | 1213) => Cause::Conflict,
-            (Some("22" | "23" | "45"), _) | (_, 1265 | 1364 | 1366 | 1525 | 1526 | 3819) => Cause::Row,
+            (Some("22" | "23" | "44" | "45"), _) => Cause::Row,
+            (_, code) if MYSQL_ROW_ERRORS.contains(&code) => Cause::Row,
             (Some("42"), _) => Cause::Definition,
             _ => Cause::Server,
         };
-        Failure { cause, is_duplicate: server.code == 1062, message: server.message.clone(), fault }
+        let violation = match server.code {
+            1062 => Some(Violation::Unique),
+            1216 | 1217 | 1451 | 1452 => Some(Violation::ForeignKey),
+            _ => None,
+        };
+        Failure { cause, violation, message: server.message.clone(), fault }
     }
 
     /// Returns the fault, with a remedy if only a person can make the statement fit the tables.

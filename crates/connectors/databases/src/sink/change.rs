@@ -2,10 +2,12 @@
 
 use super::event::{Event, Gaps, Operation};
 use super::literal::{Conversion, Literals};
-use super::settings::{Mode, Options};
+use super::settings::Mode;
 use super::table::{Column, Shape};
+use crate::connection::Dialect;
 use ottla_connector::Value;
 use ottla_connector::data::BadRecord;
+use ottla_connector::refusals::Effect;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
@@ -22,17 +24,22 @@ pub(super) enum Action {
     Patch,
     /// A patch of a row that has got another key.
     Move,
+    /// The update that gives a row another key and all values. A write follows, because the old row may be missing.
+    Rekey,
 }
 
+#[derive(Clone)]
 pub(super) struct Change {
     pub(super) offset: i64,
+    /// The id of the source's transaction, if it is known.
+    pub(super) transaction: Option<i64>,
     pub(super) action: Action,
     pub(super) shape: Arc<Shape>,
     /// The literals, separated by commas. An unavailable value is empty, and a delete has only the key.
     pub(super) literals: String,
     /// Where each literal ends.
     ends: Vec<usize>,
-    /// The delete of the old key that a move stands in for.
+    /// The delete of the old key that a move or a rekey stands in for.
     pub(super) old: Option<Box<Change>>,
 }
 
@@ -71,12 +78,27 @@ impl Change {
             }
             ends.push(sql.len());
         }
-        Ok(Change { offset, action, shape, literals: sql, ends, old: None })
+        Ok(Change { offset, transaction: event.transaction, action, shape, literals: sql, ends, old: None })
     }
 
     /// Returns the literals of the key.
     pub(super) fn key(&self) -> &str {
         self.shape.keys.checked_sub(1).and_then(|last| self.ends.get(last)).map_or("", |end| &self.literals[..*end])
+    }
+
+    /// Returns the table and the key.
+    pub(super) fn row(&self) -> (&str, &str) {
+        (&self.shape.table, self.key())
+    }
+
+    pub(super) fn effect(&self) -> Effect {
+        if matches!(self.action, Action::Delete | Action::Truncate) { Effect::Delete } else { Effect::Write }
+    }
+
+    /// Returns whether this change leaves no value of an earlier write to the same row.
+    pub(super) fn replaces(&self, earlier: &Change) -> bool {
+        let has_same_columns = self.action == Action::Write && Arc::ptr_eq(&self.shape, &earlier.shape);
+        earlier.action != Action::Delete && (has_same_columns || self.action == Action::Delete)
     }
 
     /// Returns the literals of the columns from an index on.
@@ -92,6 +114,28 @@ impl Change {
         self.shape.columns.iter().zip(literals)
     }
 
+    /// Returns the most rows of a statement that begins with this change.
+    fn rows_max(&self, Literals { dialect, options }: Literals<'_>) -> usize {
+        let Shape { ties, has_deferrable_key, .. } = &*self.shape;
+        // Only an INSERT applies its rows in the given order.
+        let is_insert = self.action == Action::Write
+            && (options.mode == Mode::Insert || (options.mode == Mode::Upsert && !has_deferrable_key));
+        match self.action {
+            // The row of a move is counted before a later move takes it away.
+            Action::Move | Action::Rekey => 1,
+            // Patches are separate statements in any case.
+            Action::Patch | Action::Truncate => options.rows_max,
+            Action::Write | Action::Delete if ties.acts_after_statement && options.mode != Mode::Insert => 1,
+            Action::Write | Action::Delete if ties.has_triggers && !is_insert => 1,
+            Action::Write | Action::Delete => match (ties.refers_to_itself, dialect) {
+                // PostgreSQL checks foreign keys at the end of a statement, so its rows may refer to each other.
+                (true, Dialect::Postgres) => usize::MAX,
+                (true, Dialect::MySql) if !is_insert => 1,
+                _ => options.rows_max,
+            },
+        }
+    }
+
     fn has_table_and_key_of(&self, other: &Change) -> bool {
         fn key(shape: &Shape) -> impl Iterator<Item = &str> {
             shape.key().iter().map(|column| column.name.as_str())
@@ -99,6 +143,19 @@ impl Change {
         Arc::ptr_eq(&self.shape, &other.shape)
             || (self.shape.table == other.shape.table && key(&self.shape).eq(key(&other.shape)))
     }
+}
+
+/// Adds the create of a changed key. It takes the place of the old key's delete, which begins at the offset `departure`.
+pub(super) fn push_arrival(changes: &mut Vec<Change>, mut arrival: Change, departure: Option<i64>) {
+    let start = changes.partition_point(|earlier| earlier.offset < departure.unwrap_or(arrival.offset));
+    let is_delete = |old: &Change| old.action == Action::Delete && old.has_table_and_key_of(&arrival);
+    if arrival.action == Action::Move {
+        arrival.old = changes.drain(start..).next().map(Box::new);
+    } else if arrival.action == Action::Write && changes.get(start).is_some_and(is_delete) {
+        let old = changes.drain(start..).next().map(Box::new);
+        changes.push(Change { action: Action::Rekey, old, ..arrival.clone() });
+    }
+    changes.push(arrival);
 }
 
 /// Returns the action of a write that lacks a value. The value's literal stays empty, unless it is `DEFAULT`.
@@ -111,31 +168,46 @@ fn without_value(mode: Mode, gaps: Gaps) -> Option<Action> {
     }
 }
 
-/// Returns the changes in groups that can each be one statement. Applying the groups in order has the result of applying
-/// the changes one by one.
-pub(super) fn groups<'a>(options: &Options, mut changes: &'a [Change]) -> Vec<Vec<&'a Change>> {
-    let mut ordered = Vec::with_capacity(changes.len());
-    while !changes.is_empty() {
-        let (run, rest) = changes.split_at(run_length(changes));
-        let may_reduce = options.reduces && options.mode != Mode::Insert && !run[0].shape.keeps_order;
-        if may_reduce {
-            reduce(run, &mut ordered)
-        } else {
-            ordered.extend(run)
+/// The changes of a batch in groups that can each be one statement.
+/// Applying the groups in order has the result of applying the changes one by one.
+pub(super) struct ChangeGroups<'a> {
+    pub(super) groups: Vec<Vec<&'a Change>>,
+    /// The tables whose changes were sorted or dropped, which is right only while they have no ties.
+    pub(super) reordered: Vec<&'a Shape>,
+}
+
+impl<'a> ChangeGroups<'a> {
+    pub(super) fn new(literals: Literals<'_>, mut changes: &'a [Change]) -> ChangeGroups<'a> {
+        let options = literals.options;
+        let (mut ordered, mut reordered) = (Vec::with_capacity(changes.len()), Vec::new());
+        while !changes.is_empty() {
+            let (run, rest) = changes.split_at(run_length(changes));
+            let start = ordered.len();
+            if options.reduces && options.mode != Mode::Insert && !run[0].shape.ties.keeps_order() {
+                reduce(run, &mut ordered)
+            } else {
+                ordered.extend(run)
+            }
+            if !ordered[start..].iter().map(|change| change.offset).eq(run.iter().map(|change| change.offset)) {
+                reordered.push(&*run[0].shape);
+            }
+            changes = rest;
         }
-        changes = rest;
+        ChangeGroups { groups: groups(literals, ordered), reordered }
     }
+}
+
+fn groups<'a>(literals: Literals<'_>, ordered: Vec<&'a Change>) -> Vec<Vec<&'a Change>> {
     let (mut groups, mut keys) = (Vec::<Vec<&Change>>::new(), BTreeSet::new());
     for change in ordered {
-        // The row of a move is counted before a later move takes it away.
-        let joins = |first: &Change| {
-            first.action == change.action && Arc::ptr_eq(&first.shape, &change.shape) && change.action != Action::Move
-        };
+        let joins = |first: &Change| first.action == change.action && Arc::ptr_eq(&first.shape, &change.shape);
         // One statement may change a row only once.
-        let needs_key = options.mode != Mode::Insert && change.action == Action::Write;
+        let needs_key = literals.options.mode != Mode::Insert && change.action == Action::Write;
         match groups.last_mut() {
             Some(group)
-                if group.len() < options.rows_max && joins(group[0]) && (!needs_key || keys.insert(change.key())) =>
+                if joins(group[0])
+                    && group.len() < change.rows_max(literals)
+                    && (!needs_key || keys.insert(change.key())) =>
             {
                 group.push(change);
             }
@@ -153,7 +225,7 @@ fn run_length(changes: &[Change]) -> usize {
     let mut written: Option<&Arc<Shape>> = None;
     let mut continues = |change| {
         let change: &Change = change;
-        !matches!(change.action, Action::Truncate | Action::Move)
+        !matches!(change.action, Action::Truncate | Action::Move | Action::Rekey)
             && change.has_table_and_key_of(&changes[0])
             && (change.action == Action::Delete || Arc::ptr_eq(written.get_or_insert(&change.shape), &change.shape))
     };

@@ -47,6 +47,8 @@ enum Lineage {
 pub(super) struct Event<'a> {
     pub(super) operation: Operation,
     pub(super) gaps: Gaps,
+    /// The id of the source's transaction. Only PostgreSQL's envelopes have it, and a snapshot's rows belong to none.
+    pub(super) transaction: Option<i64>,
     record: &'a Record,
     /// The table's name if it depends on more than the topic.
     table: Option<TableName>,
@@ -99,7 +101,7 @@ impl<'a> Event<'a> {
     /// Returns None for a record that the options skip.
     pub(super) fn of(options: &Options, offset: i64, record: &'a Record) -> Result<Option<Event<'a>>, BadRecord> {
         let value = record.value.schema.as_ref().map(|schema| (schema, &record.value.value));
-        let name = value.and_then(|(schema, _)| schema.name.as_deref()).unwrap_or_default();
+        let name = schema_name(record);
         let code = value.filter(|_| name.ends_with(".Envelope")).and_then(|value| field(value, "op")?.1.as_str());
         let part = |name| value.and_then(|value| field(value, name));
         let (operation, row) = match code {
@@ -144,7 +146,8 @@ impl<'a> Event<'a> {
             _ if is_debezium => Lineage::Debezium,
             _ => Lineage::Plain,
         };
-        Ok(Some(Event { operation, gaps: gaps(record, code, lineage), record, table, key, row, lineage }))
+        let transaction = source.filter(|_| code != Some("r")).and_then(|source| field(source, "txId")?.1.as_i64());
+        Ok(Some(Event { operation, gaps: gaps(record, code, lineage), transaction, record, table, key, row, lineage }))
     }
 
     pub(super) fn signature(&self) -> Signature {
@@ -162,6 +165,10 @@ impl<'a> Event<'a> {
             && self.key_schema() == signature.key.as_ref()
             && (&self.record.topic, &self.table, self.lineage)
                 == (&signature.topic, &signature.table, signature.lineage)
+    }
+
+    pub(super) fn partition(&self) -> i32 {
+        self.record.partition.unwrap_or(0)
     }
 
     fn key_schema(&self) -> Option<&Arc<Schema>> {
@@ -280,6 +287,11 @@ impl<'a> Event<'a> {
         }
         .unwrap_or(&Value::Null)
     }
+}
+
+/// Returns the name of a record's value, or the empty text.
+pub(super) fn schema_name(record: &Record) -> &str {
+    record.value.schema.as_ref().and_then(|schema| schema.name.as_deref()).unwrap_or_default()
 }
 
 fn gaps(record: &Record, code: Option<&str>, lineage: Lineage) -> Gaps {

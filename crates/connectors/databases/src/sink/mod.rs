@@ -6,12 +6,15 @@ mod literal;
 mod meaning;
 mod name;
 mod offsets;
+mod patience;
 mod settings;
+mod sieve;
 mod statements;
 mod table;
 mod target;
 #[cfg(test)]
 mod tests;
+mod ties;
 mod transaction;
 mod unavailable;
 mod writer;

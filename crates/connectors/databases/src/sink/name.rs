@@ -54,6 +54,13 @@ impl TableName {
         self.0.iter().map(fill).collect::<Result<_, _>>().map(TableName)
     }
 
+    /// Returns the parts of a name in MySQL.
+    pub(super) fn database_and_table(&self) -> (Option<&str>, &str) {
+        let mut parts = self.0.iter().rev().map(String::as_str);
+        let table = parts.next().unwrap_or_default();
+        (parts.next(), table)
+    }
+
     pub(super) fn sql(&self, dialect: Dialect, options: &Options) -> String {
         self.0.iter().map(|part| dialect.quote(&folded(dialect, options, part))).collect::<Vec<_>>().join(".")
     }

@@ -1,9 +1,10 @@
 //! The SQL for changes.
 
-use super::change::{Action, Change, groups};
+use super::change::{Action, Change, ChangeGroups};
 use super::literal::Literals;
 use super::settings::{Mode, Options};
 use super::table::{Access, Column, Shape};
+use super::ties::TiesVersion;
 use crate::connection::Dialect;
 use ottla_host::CollectTree;
 use std::collections::BTreeSet;
@@ -15,13 +16,15 @@ const TEXT_BYTES: usize = 512 << 10;
 pub(super) struct SqlRequest<'a> {
     pub(super) text: String,
     /// One for each row that the statements return.
-    pub(super) counts: Vec<RowCount<'a>>,
+    pub(super) checks: Vec<ResultCheck<'a>>,
 }
 
-/// Counts the rows that patches or a move have met. Such a change cannot create its row.
-pub(super) struct RowCount<'a> {
-    pub(super) expected: usize,
-    pub(super) first: &'a Change,
+/// What a query among the statements must return.
+pub(super) enum ResultCheck<'a> {
+    /// The count of the rows that patches or a move have met. Such a change cannot create its row.
+    Rows { expected: usize, first: &'a Change },
+    /// The version of the ties of a table whose changes were reordered.
+    Ties { table: &'a str, version: &'a str },
 }
 
 /// Statements in as few requests as their size allows.
@@ -29,24 +32,46 @@ pub(super) struct Script<'a> {
     options: &'a Options,
     dialect: Dialect,
     pub(super) requests: Vec<SqlRequest<'a>>,
+    /// The versions of ties that the statements check.
+    checked: BTreeSet<(&'a str, &'a str)>,
 }
 
 impl<'a> Script<'a> {
     pub(super) fn new(Literals { dialect, options }: Literals<'a>) -> Script<'a> {
-        Script { options, dialect, requests: Vec::new() }
+        Script { options, dialect, requests: Vec::new(), checked: BTreeSet::new() }
     }
 
     /// Adds the statements that apply changes of one partition.
     pub(super) fn add_changes(&mut self, changes: &'a [Change]) {
-        for group in groups(self.options, changes) {
+        let literals = Literals { dialect: self.dialect, options: self.options };
+        let ChangeGroups { groups, reordered } = ChangeGroups::new(literals, changes);
+        // The source may have deferred its constraints, so they hold only after the last change.
+        if changes.iter().any(|change| change.shape.ties.has_deferrable_constraint) {
+            self.push("SET CONSTRAINTS ALL DEFERRED".to_owned());
+        }
+        for group in groups {
+            let is_whole = self.dialect == Dialect::Postgres && group[0].shape.ties.refers_to_itself;
             let mut bytes = 0;
             for rows in group.split_inclusive(|change| {
                 bytes = if bytes > TEXT_BYTES { 0 } else { bytes } + change.literals.len();
-                bytes > TEXT_BYTES
+                bytes > TEXT_BYTES && !is_whole
             }) {
                 self.add(rows);
             }
         }
+        // The statements have locked their tables by now, so no tie can be added between this check and the commit.
+        for Shape { table, ties, .. } in reordered {
+            if let Some(TiesVersion { query, result }) = &ties.version
+                && self.checked.insert((table, result))
+            {
+                self.query(query.clone(), ResultCheck::Ties { table, version: result });
+            }
+        }
+    }
+
+    /// Adds the statements that give a row its new key, and leave its other values.
+    pub(super) fn add_key_alone(&mut self, rekey: &Change) {
+        self.rekey(rekey, rekey.shape.keys);
     }
 
     fn add(&mut self, rows: &[&'a Change]) {
@@ -57,6 +82,13 @@ impl<'a> Script<'a> {
             (Action::Truncate, ..) => self.push(format!("DELETE FROM {}", shape.table)),
             (Action::Delete, ..) => self.push(self.delete(shape, rows)),
             (Action::Write, Mode::Insert, _) => self.push(self.insert(shape, rows)),
+            (Action::Rekey, ..) => self.rekey(first, shape.columns.len()),
+            (Action::Write, Mode::Upsert, _) if shape.has_deferrable_key => {
+                if changeable(shape).next().is_some() {
+                    self.push(update_all(shape, rows));
+                }
+                self.push(insert_missing(shape, rows));
+            }
             (Action::Write, Mode::Upsert, _) => self.push(self.insert(shape, rows) + &self.on_conflict(shape)),
             (Action::Write, Mode::Update, Dialect::Postgres) if changeable(shape).next().is_some() => {
                 self.push(update_all(shape, rows))
@@ -76,8 +108,13 @@ impl<'a> Script<'a> {
             Some(SqlRequest { text, .. }) if text.len() + statement.len() < TEXT_BYTES => {
                 text.extend([";", &statement])
             }
-            _ => self.requests.push(SqlRequest { text: statement, counts: Vec::new() }),
+            _ => self.requests.push(SqlRequest { text: statement, checks: Vec::new() }),
         }
+    }
+
+    fn query(&mut self, query: String, check: ResultCheck<'a>) {
+        self.push(query);
+        self.requests.last_mut().expect("the query is in a request").checks.push(check);
     }
 
     fn insert(&self, shape: &Shape, rows: &[&Change]) -> String {
@@ -114,9 +151,7 @@ impl<'a> Script<'a> {
 
     /// Updates the available columns of one row. An upsert would write null for the others if the row were missing.
     fn patch(&mut self, row: &Change) {
-        if let Some(old) = &row.old {
-            self.rekey(old, row);
-        }
+        self.rekey(row, row.shape.columns.len());
         let others = row.cells().skip(row.shape.keys).filter(|(column, _)| column.access == Access::Free);
         let changed = assignments(others);
         if !changed.is_empty() {
@@ -124,8 +159,10 @@ impl<'a> Script<'a> {
         }
     }
 
-    /// Gives a row its new key. If records are repeated, the new key has a row already, which the old row replaces.
-    fn rekey(&mut self, old: &Change, new: &Change) {
+    /// Gives a row its new key and the values of so many first columns. An update keeps the rows that refer to it,
+    /// which a delete could cascade to. If records are repeated, the new key has a row already, which the old row replaces.
+    fn rekey(&mut self, new: &Change, columns: usize) {
+        let Some(old) = &new.old else { return };
         let table = &new.shape.table;
         let from = self.condition(old);
         // MySQL reads the table of a DELETE only through a derived table with a LIMIT. Its collation may equate the two keys.
@@ -134,9 +171,15 @@ impl<'a> Script<'a> {
              AND EXISTS (SELECT 1 FROM (SELECT 1 FROM {table} WHERE {from} LIMIT 1) o)",
             self.condition(new)
         ));
-        let written = || new.cells().filter(|(column, _)| column.access != Access::Generated);
-        if written().all(|(column, _)| column.access == Access::Free) {
-            return self.push(format!("UPDATE {table} SET {} WHERE {from}", assignments(written())));
+        let cells =
+            || new.cells().enumerate().map(|(at, (column, literal))| (column, literal.filter(|_| at < columns)));
+        let written = || cells().filter(|(column, _)| column.access != Access::Generated);
+        if new.shape.key().iter().all(|column| column.access != Access::Identity) {
+            let changed = assignments(written().filter(|(column, _)| column.access == Access::Free));
+            if !changed.is_empty() {
+                self.push(format!("UPDATE {table} SET {changed} WHERE {from}"));
+            }
+            return;
         }
         // Only an INSERT can set PostgreSQL's identity column.
         let names = list(written(), ",", |(column, _)| column.name.clone());
@@ -161,8 +204,7 @@ impl<'a> Script<'a> {
             }
             Dialect::MySql => format!("SELECT count(*) FROM {table} WHERE ({names}) IN ({keys})"),
         };
-        self.push(query);
-        self.requests.last_mut().expect("the query is in a request").counts.push(RowCount { expected, first });
+        self.query(query, ResultCheck::Rows { expected, first });
     }
 
     /// Returns the condition for the key of one change. PostgreSQL would compare a `real` with a bare 0.1 as a double.
@@ -203,6 +245,21 @@ fn update_all(shape: &Shape, rows: &[&Change]) -> String {
     let changed = list(changeable(shape), ",", |it| format!("{0}=v.{0}::{1}", it.name, it.cast));
     let values = values(rows.iter().map(|row| row.literals.as_str()));
     format!("UPDATE {} t SET {changed} FROM (VALUES {values}) v({names}) WHERE {}", shape.table, joined(shape))
+}
+
+/// Returns PostgreSQL's insert of the rows whose key the table lacks.
+fn insert_missing(shape: &Shape, rows: &[&Change]) -> String {
+    let table = &shape.table;
+    let written = || shape.columns.iter().filter(|column| column.access != Access::Generated);
+    format!(
+        "INSERT INTO {table} ({}) OVERRIDING SYSTEM VALUE SELECT {} FROM (VALUES {}) v({}) \
+         WHERE NOT EXISTS (SELECT FROM {table} t WHERE {})",
+        list(written(), ",", |column| column.name.clone()),
+        list(written(), ",", |it| format!("v.{}::{}", it.name, it.cast)),
+        values(rows.iter().map(|row| row.literals.as_str())),
+        list(&shape.columns, ",", |column| column.name.clone()),
+        joined(shape)
+    )
 }
 
 /// Returns PostgreSQL's condition that joins the table `t` with the values `v`.

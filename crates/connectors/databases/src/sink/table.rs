@@ -3,8 +3,9 @@
 use super::event::{Operation, Wanted};
 use super::literal::{Conversion, Family, Literals, Target};
 use super::meaning::{Abilities, ColumnTypes, Meaning, parameter_text};
-use super::name::folded;
+use super::name::{TableName, folded};
 use super::settings::Words;
+use super::ties::TableTies;
 use crate::connection::{Cause, Dialect, Failure, Session};
 use crate::marks::SNAPSHOT_ONLY;
 use ottla_connector::{Done, Fault, Value};
@@ -19,8 +20,9 @@ pub(super) struct Shape {
     /// The first `keys` columns are the key, and its generated columns come first.
     pub(super) columns: Vec<Column>,
     pub(super) keys: usize,
-    /// With a second unique index, the order of changes to different keys matters.
-    pub(super) keeps_order: bool,
+    pub(super) ties: TableTies,
+    /// Whether a deferrable index has all columns of the key. PostgreSQL then refuses `ON CONFLICT`.
+    pub(super) has_deferrable_key: bool,
 }
 
 pub(super) struct Column {
@@ -46,7 +48,8 @@ pub(super) enum Access {
 #[derive(Default)]
 pub(super) struct Found {
     pub(super) columns: Vec<FoundColumn>,
-    pub(super) unique_indexes: usize,
+    /// The names of the columns in deferrable unique indexes.
+    pub(super) deferrable: Vec<String>,
     /// They are read only before a table is changed.
     pub(super) abilities: Abilities,
 }
@@ -66,7 +69,7 @@ impl Shape {
     /// Returns the first column of the key if a row can collide with that of another key.
     pub(super) fn guard(&self) -> Option<&Column> {
         let is_plain = self.key().iter().all(|column| column.access == Access::Free);
-        self.key().first().filter(|_| self.keeps_order && is_plain)
+        self.key().first().filter(|_| self.ties.has_second_unique_index && is_plain)
     }
 }
 
@@ -89,20 +92,20 @@ async fn describe_postgres(session: &mut Session, table: &str) -> Result<Found, 
             SELECT prefix || ltrim(typname, '_') || CASE WHEN modifier < 0 THEN '' ELSE '()' END \
             FROM inner_type JOIN pg_type t ON t.oid = id ORDER BY depth DESC LIMIT 1), \
            format_type(atttypid, -1), attgenerated, attidentity, \
-           (SELECT count(*) FROM pg_index WHERE indrelid = attrelid AND (indisunique OR indisexclusion)) \
+           EXISTS (SELECT FROM pg_index WHERE indrelid = attrelid AND indisunique AND NOT indimmediate AND attnum = ANY(indkey)) \
          FROM pg_attribute \
          WHERE attrelid = to_regclass({}) AND attnum > 0 AND NOT attisdropped",
         Dialect::Postgres.literal(table)
     );
     let mut found = Found::default();
-    for [name, type_name, cast, generated, identity, indexes] in session.texts(&sql).await? {
+    for [name, type_name, cast, generated, identity, deferrable] in session.texts(&sql).await? {
         let access = match (generated.as_str(), identity.as_str()) {
             ("", "a") => Access::Identity,
             ("", _) => Access::Free,
             _ => Access::Generated,
         };
+        found.deferrable.extend((deferrable == "t").then(|| name.clone()));
         found.columns.push(FoundColumn { name, type_name, cast, access });
-        found.unique_indexes = indexes.parse().unwrap_or(0);
     }
     Ok(found)
 }
@@ -115,9 +118,7 @@ async fn describe_mysql(session: &mut Session, table: &str) -> Result<Found, Fai
         access: if extra.contains(" GENERATED") { Access::Generated } else { Access::Free },
     };
     let columns = session.texts(&format!("SHOW COLUMNS FROM {table}")).await?.into_iter().map(column).collect();
-    let indexes = session.texts::<4>(&format!("SHOW INDEX FROM {table}")).await?;
-    let unique_indexes = indexes.iter().filter(|[_, is_plain, _, position]| is_plain == "0" && position == "1").count();
-    Ok(Found { columns, unique_indexes, ..Found::default() })
+    Ok(Found { columns, ..Found::default() })
 }
 
 async fn abilities(session: &mut Session) -> Result<Abilities, Failure> {
@@ -138,6 +139,7 @@ async fn abilities(session: &mut Session) -> Result<Abilities, Failure> {
 /// A table and the fields that it must have.
 pub(super) struct Table<'a> {
     pub(super) literals: Literals<'a>,
+    pub(super) parts: TableName,
     /// The name in SQL.
     pub(super) name: String,
     pub(super) fields: Vec<Wanted>,
@@ -157,7 +159,9 @@ impl Table<'_> {
             if self.change(&found).is_some() {
                 found.abilities = abilities(session).await?;
             }
-            let Some(statement) = self.change(&found) else { return Ok(Some(self.bind(&found))) };
+            let Some(statement) = self.change(&found) else {
+                return Ok(Some(self.bind(&found, TableTies::read(session, &self.parts, name).await)));
+            };
             match found.columns.is_empty() {
                 true if !options.creates => {
                     return Err(Fault::Stuck(format!(
@@ -258,7 +262,7 @@ impl Table<'_> {
     }
 
     /// Generated columns are left to the database.
-    pub(super) fn bind(&self, found: &Found) -> Shape {
+    pub(super) fn bind(&self, found: &Found, ties: TableTies) -> Shape {
         let (dialect, mut columns) = (self.literals.dialect, Vec::new());
         for field in &self.fields {
             let Some(column) =
@@ -281,6 +285,8 @@ impl Table<'_> {
         }
         columns.sort_by_key(|column| column.access != Access::Generated);
         let keys = columns.iter().filter(|column| column.field.is_key).count();
-        Shape { table: self.name.clone(), columns, keys, keeps_order: found.unique_indexes > 1 }
+        let is_deferrable = |column: &Column| found.deferrable.iter().any(|name| dialect.quote(name) == column.name);
+        let has_deferrable_key = columns[..keys].iter().all(is_deferrable);
+        Shape { table: self.name.clone(), columns, keys, ties, has_deferrable_key }
     }
 }

@@ -1,18 +1,22 @@
-use super::change::{Action, Change, groups};
+use super::change::{Action, Change, ChangeGroups};
 use super::event::Event;
 use super::literal::{Conversion, Literals, Target};
 use super::meaning::Meaning;
 use super::name::TableName;
+use super::patience::WriterPatience;
 use super::settings::Options;
-use super::statements::Script;
+use super::statements::{ResultCheck, Script};
 use super::table::{Access, Found, FoundColumn, Shape, Table};
+use super::ties::{TableTies, TiesVersion};
 use super::unavailable::{Placeholder, departure, departure_length};
 use super::{Confluent, Debezium, Original};
 use crate::connection::Dialect::{self, MySql, Postgres};
 use ottla_connector::data::{Decimal, Field, Logical, Type};
-use ottla_connector::{Data, Done, Record, Schema, Value};
+use ottla_connector::{Batch, Data, Done, Record, Schema, Value};
+use ottla_host::Monotonic;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 const UPSERT: &str = "insert.mode=upsert pk.mode=record_key pk.fields=id delete.enabled=true";
 const UNAVAILABLE: &str = "__debezium_unavailable_value";
@@ -47,8 +51,9 @@ fn record(text: &str) -> Record {
 }
 
 fn table<'a>(literals: Literals<'a>, event: &Event<'_>) -> Table<'a> {
-    let name = event.table(literals.options).sql(literals.dialect, literals.options);
-    Table { literals, name, fields: event.fields(literals.options).unwrap() }
+    let parts = event.table(literals.options);
+    let name = parts.sql(literals.dialect, literals.options);
+    Table { literals, parts, name, fields: event.fields(literals.options).unwrap() }
 }
 
 fn found(columns: &[(&str, &str)]) -> Found {
@@ -62,19 +67,24 @@ fn found(columns: &[(&str, &str)]) -> Found {
             _ => Access::Free,
         },
     };
-    Found { columns: columns.iter().map(column).collect(), unique_indexes: 1, ..Found::default() }
+    Found { columns: columns.iter().map(column).collect(), ..Found::default() }
 }
 
 fn changes(literals: Literals<'_>, records: &str) -> Vec<Change> {
-    changes_of(&found(&[("id", "int4"), ("a", "text"), ("b", "text")]), literals, records)
+    tied_changes(TableTies::default, literals, records)
 }
 
-fn changes_of(found: &Found, literals: Literals<'_>, records: &str) -> Vec<Change> {
+fn tied_changes(ties: fn() -> TableTies, literals: Literals<'_>, records: &str) -> Vec<Change> {
+    changes_of(&found(&[("id", "int4"), ("a", "text"), ("b", "text")]), ties, literals, records)
+}
+
+fn changes_of(found: &Found, ties: fn() -> TableTies, literals: Literals<'_>, records: &str) -> Vec<Change> {
     let mut shapes = BTreeMap::<bool, Arc<Shape>>::new();
     let mut change = |(offset, text)| {
         let record = record(text);
         let event = Event::of(literals.options, offset, &record).unwrap().unwrap();
-        let shape = shapes.entry(record.value.is_null()).or_insert_with(|| table(literals, &event).bind(found).into());
+        let shape =
+            shapes.entry(record.value.is_null()).or_insert_with(|| table(literals, &event).bind(found, ties()).into());
         Change::new(literals, offset, &event, shape.clone()).unwrap()
     };
     (0..).zip(records.split_whitespace()).map(&mut change).collect()
@@ -89,9 +99,12 @@ fn script(literals: Literals<'_>, changes: &[Change]) -> String {
     let mut script = Script::new(literals);
     script.add_changes(changes);
     let [request] = &script.requests[..] else { panic!("{} requests", script.requests.len()) };
-    let mut counts = request.counts.iter().map(|count| format!("expect {}", count.expected));
+    let mut checks = request.checks.iter().map(|check| match check {
+        ResultCheck::Rows { expected, .. } => format!("expect {expected}"),
+        ResultCheck::Ties { version, .. } => format!("expect ties {version}"),
+    });
     let text = |statement: &str| {
-        if statement.starts_with("SELECT count") { counts.next().unwrap() } else { statement.to_owned() }
+        if statement.starts_with("SELECT") { checks.next().unwrap() } else { statement.to_owned() }
     };
     request.text.split(';').map(text).collect::<Vec<_>>().join(";").replace(['"', '`'], "")
 }
@@ -103,6 +116,50 @@ fn batch_has_the_newest_change_of_each_key_in_the_order_of_keys() {
         "DELETE FROM t WHERE (id) IN ((8));INSERT INTO t (id,a,b) VALUES (9,'c','d'),(10,'e','f') \
          ON DUPLICATE KEY UPDATE a=VALUES(a),b=VALUES(b)"
     );
+}
+
+/// Returns the offsets of the changes in each statement.
+fn statements(dialect: Dialect, ties: fn() -> TableTies, records: &str) -> Vec<Vec<i64>> {
+    let literals = Literals { dialect, options: &options(UPSERT) };
+    let changes = tied_changes(ties, literals, records);
+    let offsets = |group: Vec<&Change>| group.iter().map(|change| change.offset).collect();
+    ChangeGroups::new(literals, &changes).groups.into_iter().map(offsets).collect()
+}
+
+#[test]
+fn table_with_ties_gets_every_change_in_order() {
+    let history = "9:a,b 8:a,b 7 6 9:c,d";
+    let tree = || TableTies { refers_to_itself: true, ..TableTies::default() };
+    let before = || TableTies { has_triggers: true, ..TableTies::default() };
+    let after = || TableTies { has_triggers: true, acts_after_statement: true, ..TableTies::default() };
+    assert_eq!(statements(Postgres, tree, history), [vec![0, 1], vec![2, 3], vec![4]]);
+    assert_eq!(statements(MySql, tree, history), [vec![0, 1], vec![2], vec![3], vec![4]]);
+    assert_eq!(statements(Postgres, before, history), [vec![0, 1], vec![2], vec![3], vec![4]]);
+    assert_eq!(statements(Postgres, after, history), [[0], [1], [2], [3], [4]]);
+}
+
+#[test]
+fn only_a_reordered_batch_checks_that_its_table_has_no_new_tie() {
+    let literals = Literals { dialect: Postgres, options: &options(UPSERT) };
+    let ties = || TableTies {
+        version: Some(TiesVersion { query: "SELECT".into(), result: "7".into() }),
+        ..TableTies::default()
+    };
+    let is_checked = |records| script(literals, &tied_changes(ties, literals, records)).ends_with("expect ties 7");
+    assert_eq!(["1:a,b 2", "1:a,b 1:c,d", "1 2:a,b 3:a,b"].map(is_checked), [true, true, false]);
+}
+
+#[test]
+fn violation_waits_for_a_bounded_time_and_not_again_in_the_next_writer() {
+    let (mut patience, records) = (WriterPatience::default(), [&(5, record("1:a,b"))]);
+    let at = |seconds| Monotonic(0) + Duration::from_secs(seconds);
+    patience.hold(at(0), &records);
+    patience.hold(at(20), &records);
+    assert_eq!([29, 30].map(|seconds| patience.may_hold(at(seconds), &records)), [true, false]);
+    let (mut next, mut batch) = (WriterPatience::default(), Batch::new(Vec::new(), 0));
+    batch.announce(&patience.abandon(5..6));
+    next.note_batch(&batch);
+    assert_eq!([5, 6].map(|offset| next.may_hold(at(0), &[&(offset, record("1:a,b"))])), [false, true]);
 }
 
 #[test]
@@ -122,7 +179,7 @@ fn insert_refuses_a_value_that_a_header_marks() {
     let literals = Literals { dialect: MySql, options: &options("") };
     let record = record("1:,x+__ottla.unavailable.a=1");
     let event = Event::of(literals.options, 0, &record).unwrap().unwrap();
-    let shape = table(literals, &event).bind(&found(&[("a", "text"), ("b", "text")]));
+    let shape = table(literals, &event).bind(&found(&[("a", "text"), ("b", "text")]), TableTies::default());
     assert!(Change::new(literals, 0, &event, shape.into()).is_err());
 }
 
@@ -168,7 +225,10 @@ fn row_with_a_new_key_keeps_its_unavailable_value() {
 fn columns_that_the_database_fills_are_not_assigned() {
     let upsert = |key, other| {
         let literals = Literals { dialect: Postgres, options: &options(UPSERT) };
-        script(literals, &changes_of(&found(&[("id", key), ("a", other), ("b", "text")]), literals, "1:x,y"))
+        script(
+            literals,
+            &changes_of(&found(&[("id", key), ("a", other), ("b", "text")]), TableTies::default, literals, "1:x,y"),
+        )
     };
     let conflict = "ON CONFLICT (id) DO UPDATE SET b=EXCLUDED.b";
     assert_eq!(
@@ -181,9 +241,9 @@ fn columns_that_the_database_fills_are_not_assigned() {
 #[test]
 fn mysql_does_not_update_the_row_of_another_key() {
     let literals = Literals { dialect: MySql, options: &options(UPSERT) };
-    let found = Found { unique_indexes: 2, ..found(&[("id", "int"), ("a", "text"), ("b", "text")]) };
+    let ties = || TableTies { has_second_unique_index: true, ..TableTies::default() };
     assert!(
-        script(literals, &changes_of(&found, literals, "1:x,y"))
+        script(literals, &tied_changes(ties, literals, "1:x,y"))
             .contains("UPDATE id=IF(~0+(NOT(id<=>VALUES(id))),id,NULL),a=")
     );
 }
@@ -217,7 +277,7 @@ fn groups_have_the_result_of_single_changes_for_every_short_history() {
             let history = history.collect::<Vec<_>>().join(" ");
             let (changes, mut expected, mut grouped) = (changes(literals, &history), BTreeMap::new(), BTreeMap::new());
             changes.iter().for_each(|change| apply(&mut expected, change));
-            for group in groups(literals.options, &changes) {
+            for group in ChangeGroups::new(literals, &changes).groups {
                 let writes = |key| group.iter().filter(|it| it.action == Action::Write && it.key() == key).count();
                 assert!(writes("1") <= 1, "{history}");
                 group.iter().for_each(|change| apply(&mut grouped, change));

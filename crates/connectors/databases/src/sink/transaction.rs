@@ -1,8 +1,9 @@
 //! The requests of a transaction: its start with the offsets, its statements, and its end.
 
 use super::change::{Action, Change};
-use super::statements::{RowCount, Script};
-use crate::connection::{Dialect, Failure, Session};
+use super::statements::{ResultCheck, Script};
+use crate::connection::{Cause, Dialect, Failure, Session};
+use ottla_connector::refusals::{Effect, Refusals};
 
 const NO_OLD_ROW: &str = "the row has got a new key and lacks an unchanged large value, which no old row supplies. \
     That needs delete.enabled=true and a topic with one partition, or REPLICA IDENTITY FULL or binlog_row_image=FULL at the source";
@@ -12,8 +13,39 @@ pub(super) enum Setback {
     Failed(Failure),
     /// Another writer has taken a partition over.
     Fenced,
-    /// The offsets of bad records with the reasons.
-    Rejected(Vec<(i64, String)>),
+    Rejected(Vec<Rejection>),
+}
+
+/// A record that cannot be written.
+pub(super) struct Rejection {
+    pub(super) offset: i64,
+    pub(super) why: String,
+    pub(super) remedy: Remedy,
+    /// The record's effect if its refusal is a sign of the target's state.
+    pub(super) refused: Option<Effect>,
+}
+
+/// What could let a rejected record pass, from the most final rejection to the least.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Remedy {
+    None,
+    /// It violates a constraint alone, but may pass with its source's transaction once other bad records are removed.
+    WholeTransaction,
+    /// Its source's transaction may also go on in the next batch.
+    LaterRecords,
+}
+
+impl Rejection {
+    /// Returns the rejection of a record that the database has not seen.
+    pub(super) fn bad(offset: i64, why: String) -> Rejection {
+        Rejection { offset, why, remedy: Remedy::None, refused: None }
+    }
+
+    pub(super) fn note(&self, refusals: &mut Refusals) {
+        if let Some(effect) = self.refused {
+            refusals.note_refused(self.offset, effect, &self.why);
+        }
+    }
 }
 
 /// Whose batches a transaction has.
@@ -68,22 +100,39 @@ impl TransactionScope {
 pub(super) async fn apply(session: &mut Session, script: &Script<'_>) -> Result<(), Setback> {
     let mut lost_moves = Vec::new();
     for request in &script.requests {
-        let mut found = session.texts(&request.text).await?.into_iter();
-        for RowCount { expected, first } in &request.counts {
-            let missing = expected.saturating_sub(found.next().and_then(|[count]| count.parse().ok()).unwrap_or(0));
-            let Change { offset, shape, .. } = first;
-            if missing > 0 && first.action == Action::Move {
-                lost_moves.push((*offset, format!("table {}: {NO_OLD_ROW}", shape.table)));
-            } else if missing > 0 {
-                // An update can overtake its row in a snapshot by signal, which then brings the whole row.
-                tracing::warn!(
-                    table = shape.table,
-                    rows = missing,
-                    near_offset = offset,
-                    "updates lack large values and their rows are missing, so they stay missing until a snapshot copies them"
-                );
+        session.check_size(&request.text)?;
+        let mut results = session.texts(&request.text).await?.into_iter();
+        for check in &request.checks {
+            let [result] = results.next().unwrap_or_default();
+            match check {
+                ResultCheck::Rows { expected, first } => {
+                    lost_moves.extend(report_missing(first, expected.saturating_sub(result.parse().unwrap_or(0))));
+                }
+                ResultCheck::Ties { version, .. } if result == *version => {}
+                ResultCheck::Ties { table, .. } => {
+                    let message = format!("the foreign keys or triggers of {table} have changed");
+                    return Err(Failure::new(Cause::Definition, message).into());
+                }
             }
         }
     }
     if lost_moves.is_empty() { Ok(()) } else { Err(Setback::Rejected(lost_moves)) }
+}
+
+/// Reports the rows that patches have not met. Returns the rejection if the first change is a move.
+fn report_missing(first: &Change, missing: usize) -> Option<Rejection> {
+    let Change { offset, shape, .. } = first;
+    if missing > 0 && first.action == Action::Move {
+        return Some(Rejection::bad(*offset, format!("table {}: {NO_OLD_ROW}", shape.table)));
+    }
+    if missing > 0 {
+        // An update can overtake its row in a snapshot by signal, which then brings the whole row.
+        tracing::warn!(
+            table = shape.table,
+            rows = missing,
+            near_offset = offset,
+            "updates lack large values and their rows are missing, so they stay missing until a snapshot copies them"
+        );
+    }
+    None
 }

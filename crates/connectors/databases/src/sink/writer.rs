@@ -1,29 +1,26 @@
 //! Writes each batch of a partition in one transaction.
 
-use super::change::{Action, Change};
+use super::change::{Action, Change, push_arrival};
 use super::event::{Event, Operation, Signature};
 use super::offsets::Claim;
+use super::patience::WriterPatience;
 use super::settings::Mode;
+use super::sieve::RowSieve;
 use super::statements::Script;
 use super::table::{Shape, Table};
 use super::target::{SHAPES_MAX, SinkTarget};
 use super::transaction::TransactionScope::OnePartition;
-use super::transaction::{Setback, apply};
-use super::unavailable::{departure, departure_length};
-use crate::connection::{Cause, Dialect, Failure, Lease, Session};
+use super::transaction::{Rejection, Remedy, Setback, apply};
+use super::unavailable::{departure, departure_length, is_arrival};
+use crate::connection::{Cause, Failure, Lease, Session};
 use ottla_connector::data::BadRecord;
-use ottla_connector::refusals::{Effect, Refusals};
+use ottla_connector::refusals::Refusals;
 use ottla_connector::{Batch, Done, Fault, Record, Writer, host, sleep};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// How often a transaction is begun before the task fails.
 const ATTEMPTS_MAX: u64 = 8;
-/// The search for bad rows stops at so many, so that a call stays short. The next call finds the others.
-const REJECTED_MAX: usize = 100;
-/// A delete waits for so many empty batches, a second each. Then the create of the new key is in another partition.
-const QUIET_PUTS_MAX: u8 = 3;
-const OTHER_KEY: &str = "a row with another key has the same values in a unique index";
 
 pub(crate) struct TableWriter {
     target: Arc<SinkTarget>,
@@ -31,12 +28,11 @@ pub(crate) struct TableWriter {
     claim: Option<Claim>,
     /// None stands for a table that is not created yet.
     shapes: Vec<(Signature, Option<Arc<Shape>>)>,
-    /// The delete and the tombstone of a changed key that have ended a batch. No stored or returned offset lies behind them.
+    /// The records that wait for later ones. No stored or returned offset lies behind the first.
     held: Vec<(i64, Record)>,
-    /// The empty batches since the last record.
-    quiet_puts: u8,
-    /// A writer holds its first delete only behind other records, so that a delete that was rejected late is rejected in its batch.
-    has_begun: bool,
+    patience: WriterPatience,
+    /// The rejection of a held record, which ends the writer once the group has its announcement.
+    late_rejection: Option<Fault>,
 }
 
 /// How an attempt applies the changes. Each step follows a failure of the one before it.
@@ -60,58 +56,126 @@ impl Progress<'_> {
     /// Returns the offset to store. It stays before refused records that may come again.
     fn stored(&self, changes: &[Change]) -> i64 {
         let capped = self.refusals.cap(self.next);
-        let ends_run = |change: &Change| change.offset >= capped && self.refusals.is_ended_by(effect(change));
+        let ends_run = |change: &Change| change.offset >= capped && self.refusals.is_ended_by(change.effect());
         if changes.iter().any(ends_run) { self.next } else { capped }
     }
 
     fn note_accepted(&mut self, changes: &[Change]) {
-        changes.iter().for_each(|change| self.refusals.note_accepted(change.offset, effect(change)));
+        changes.iter().for_each(|change| self.refusals.note_accepted(change.offset, change.effect()));
     }
 }
 
 impl Writer for TableWriter {
     async fn put(&mut self, batch: &mut Batch) -> Done<i64> {
-        let held = std::mem::take(&mut self.held);
+        self.late_rejection.take().map_or(Ok(()), Err)?;
+        self.patience.note_batch(batch);
+        let mut held = std::mem::take(&mut self.held);
         let records: Vec<_> = held.iter().chain(&batch.records).collect();
-        self.quiet_puts = if batch.records.is_empty() { self.quiet_puts.saturating_add(1) } else { 0 };
-        let (now, later) = records.split_at(records.len() - self.waiting_length(&records));
-        let next = later.first().map_or(batch.end, |(offset, _)| *offset);
-        let stored = batch.refusals.cap(next);
-        let is_stored = now.is_empty() && self.claim.as_ref().is_none_or(|claim| claim.next.unwrap_or(0) == stored);
-        let mut progress = Progress { next, refusals: &mut batch.refusals };
-        let rejected = if is_stored { Vec::new() } else { Box::pin(self.commit(now, &mut progress)).await? };
-        if rejected.is_empty() {
-            self.has_begun |= !records.is_empty();
-            self.held = later.iter().copied().cloned().collect();
-            return Ok(next);
-        }
-        for (offset, why) in &rejected {
-            if held.iter().any(|(earlier, _)| earlier == offset) {
-                // Only a record of this batch can become a dead letter. The next writer begins with that record.
-                return Err(Fault::Retry(format!("the target rejects offset {offset}: {why}")));
+        let progress = Progress { next: batch.end, refusals: &mut batch.refusals };
+        let stored = match Box::pin(self.store(&records, progress)).await? {
+            Ok(stored) => stored,
+            Err(rejected) => {
+                self.held = held;
+                return self.reject(batch, &rejected);
             }
-            batch.reject(*offset, why)?;
-        }
+        };
+        let stored_of_batch = stored.saturating_sub(held.len());
+        held.drain(..stored - stored_of_batch);
+        held.extend_from_slice(&batch.records[stored_of_batch..]);
         self.held = held;
-        Ok(batch.give_back())
+        Ok(self.held.first().map_or(batch.end, |(offset, _)| *offset))
     }
 }
 
 impl TableWriter {
     pub(super) fn new(target: Arc<SinkTarget>, claim: Option<Claim>) -> TableWriter {
-        TableWriter { target, claim, shapes: Vec::new(), held: Vec::new(), quiet_puts: 0, has_begun: false }
+        let patience = WriterPatience::default();
+        TableWriter { target, claim, shapes: Vec::new(), held: Vec::new(), patience, late_rejection: None }
     }
 
-    /// Returns how many records at the end wait for the create of their row's new key.
-    fn waiting_length(&self, records: &[&(i64, Record)]) -> usize {
-        let length = departure_length(records);
-        let is_all_so_far = !self.has_begun && length == records.len();
-        let can_move = self.target.options.mode == Mode::Upsert && self.target.options.deletes;
-        if can_move && !is_all_so_far && self.quiet_puts < QUIET_PUTS_MAX { length } else { 0 }
+    /// Stores the records that need not wait and returns their number, or stores nothing and returns bad records.
+    async fn store(
+        &mut self,
+        records: &[&(i64, Record)],
+        mut progress: Progress<'_>,
+    ) -> Done<Result<usize, Vec<Rejection>>> {
+        if !self.patience.is_due(host().clock.monotonic(), records.len()) {
+            return Ok(Ok(0));
+        }
+        let count = self.complete_length(records).await?;
+        let mut rejected = self.commit_first(records, count, &mut progress).await?;
+        let now = host().clock.monotonic();
+        let Some((remedy, first)) = rejected.iter().map(|it| (it.remedy, it.offset)).min() else {
+            self.patience.hold(now, &[]);
+            return Ok(Ok(count));
+        };
+        let before = records.partition_point(|(offset, _)| *offset < first);
+        let mut count = self.complete_length(&records[..before]).await?;
+        if remedy != Remedy::LaterRecords || !self.patience.may_hold(now, &records[count..]) {
+            // The other rejections may be mere consequences of these.
+            let end = if remedy == Remedy::LaterRecords { self.patience.abandoned_end(first) } else { None };
+            rejected.retain(|rejection| rejection.remedy == remedy && end.is_none_or(|end| rejection.offset < end));
+            return Ok(Err(rejected));
+        }
+        if !self.commit_first(records, count, &mut progress).await?.is_empty() {
+            count = 0;
+        }
+        self.patience.hold(host().clock.monotonic(), &records[count..]);
+        Ok(Ok(count))
+    }
+
+    /// Returns the number of records before a delete at the end that waits for the create of its row's new key.
+    async fn complete_length(&mut self, records: &[&(i64, Record)]) -> Done<usize> {
+        let start = records.len() - if self.can_move() { departure_length(records) } else { 0 };
+        if start == records.len() {
+            return Ok(start);
+        }
+        let (deletes, bad) = Box::pin(self.changes(&records[start..])).await?;
+        Ok(if bad.is_empty() && self.patience.awaits_arrival(&deletes) { start } else { records.len() })
+    }
+
+    fn can_move(&self) -> bool {
+        self.target.options.mode == Mode::Upsert && self.target.options.deletes
+    }
+
+    /// Gives the batch back without its bad records. Returns the result of `put`.
+    fn reject(&mut self, batch: &mut Batch, rejected: &[Rejection]) -> Done<i64> {
+        let earliest = rejected.iter().min_by_key(|rejection| rejection.offset);
+        if let (Some(Rejection { offset, why, .. }), Some((first, _)), Some((last, _))) =
+            (earliest, self.held.first(), self.held.last())
+            && offset <= last
+            && self.patience.may_reject
+        {
+            batch.announce(&self.patience.abandon(*offset..last + 1));
+            self.late_rejection = Some(Fault::Retry(format!("the target rejects offset {offset}: {why}")));
+            return Ok(*first);
+        }
+        for rejection in rejected {
+            if rejection.remedy != Remedy::None {
+                rejection.note(&mut batch.refusals);
+            }
+            batch.reject(rejection.offset, &rejection.why)?;
+        }
+        Ok(batch.give_back())
+    }
+
+    /// Commits so many records. `whole` is the progress if that are all of them.
+    async fn commit_first(
+        &mut self,
+        records: &[&(i64, Record)],
+        count: usize,
+        whole: &mut Progress<'_>,
+    ) -> Done<Vec<Rejection>> {
+        let next = records.get(count).map_or(whole.next, |(offset, _)| *offset);
+        let stored = whole.refusals.cap(next);
+        if count == 0 && self.claim.as_ref().is_none_or(|claim| claim.next.unwrap_or(0) == stored) {
+            return Ok(Vec::new());
+        }
+        Box::pin(self.commit(&records[..count], &mut Progress { next, refusals: whole.refusals })).await
     }
 
     /// Stores all records with the next offset, or stores nothing and returns bad records.
-    async fn commit(&mut self, records: &[&(i64, Record)], progress: &mut Progress<'_>) -> Done<Vec<(i64, String)>> {
+    async fn commit(&mut self, records: &[&(i64, Record)], progress: &mut Progress<'_>) -> Done<Vec<Rejection>> {
         let target = self.target.clone();
         let (mut care, mut attempts) = (Care::Usual, 0);
         loop {
@@ -177,7 +241,7 @@ impl TableWriter {
     }
 
     /// Converts the records. Tables are created here, because that would end a transaction of MySQL.
-    async fn changes(&mut self, records: &[&(i64, Record)]) -> Done<(Vec<Change>, Vec<(i64, String)>)> {
+    async fn changes(&mut self, records: &[&(i64, Record)]) -> Done<(Vec<Change>, Vec<Rejection>)> {
         let (mut changes, mut rejected) = (Vec::with_capacity(records.len()), Vec::new());
         self.shapes.retain(|(_, shape)| shape.is_some());
         for (at, (offset, record)) in records.iter().enumerate() {
@@ -187,14 +251,18 @@ impl TableWriter {
                 Err(bad) => Err(bad),
             };
             match change {
-                Ok(Some(mut change)) if change.action == Action::Move => {
-                    let start = departure(&records[..at], record).unwrap_or(*offset);
-                    let start = changes.partition_point(|earlier: &Change| earlier.offset < start);
-                    change.old = changes.drain(start..).next().map(Box::new);
+                Ok(Some(change)) if change.action == Action::Move || (is_arrival(record) && self.can_move()) => {
+                    push_arrival(&mut changes, change, departure(&records[..at], record));
+                }
+                Ok(Some(mut change)) => {
+                    // A tombstone belongs to the transaction of the delete event before it.
+                    if record.value.is_null() {
+                        change.transaction = changes.last().and_then(|delete| delete.transaction);
+                    }
                     changes.push(change);
                 }
-                Ok(change) => changes.extend(change),
-                Err(BadRecord(why)) => rejected.push((*offset, why)),
+                Ok(None) => {}
+                Err(BadRecord(why)) => rejected.push(Rejection::bad(*offset, why)),
             }
         }
         Ok((changes, rejected))
@@ -207,6 +275,9 @@ impl TableWriter {
             _ => match self.table(event) {
                 Ok(table) => {
                     let shape = Box::pin(self.find_shape(table, event)).await?;
+                    if let Some(shape) = shape.as_ref().filter(|_| event.operation == Operation::Delete) {
+                        shape.ties.warn_of_cascades(&shape.table, event.partition());
+                    }
                     self.remember(event.signature(), shape.clone());
                     shape
                 }
@@ -237,12 +308,13 @@ impl TableWriter {
 
     fn table(&self, event: &Event<'_>) -> Result<Table<'_>, BadRecord> {
         let literals = self.target.literals();
-        let name = event.table(&self.target.options).sql(literals.dialect, &self.target.options);
+        let parts = event.table(&self.target.options);
+        let name = parts.sql(literals.dialect, &self.target.options);
         let fields = event.fields(&self.target.options)?;
         if name.contains('\0') || fields.iter().any(|field| field.name.is_empty() || field.name.contains('\0')) {
             return Err(BadRecord("the name of the table or of a field is empty or holds the character NUL".into()));
         }
-        Ok(Table { literals, name, fields })
+        Ok(Table { literals, parts, name, fields })
     }
 
     fn remember(&mut self, signature: Signature, shape: Option<Arc<Shape>>) {
@@ -269,62 +341,10 @@ impl TableWriter {
                 script.add_changes(changes);
                 apply(session, &script).await?;
             }
-            Care::Sifting => self.sift(session, changes, progress).await?,
+            Care::Sifting => RowSieve::new(session, self.target.literals(), progress.refusals, changes).sift().await?,
         }
         Ok(OnePartition.end(session, "COMMIT").await?)
     }
-
-    /// Applies the changes in their order, and halves each part that fails. A change is bad only if it fails alone.
-    /// The request of each part first keeps or undoes the part before it.
-    async fn sift(
-        &self,
-        session: &mut Session,
-        changes: &[Change],
-        progress: &mut Progress<'_>,
-    ) -> Result<(), Setback> {
-        let mut opening = match session.dialect() {
-            Dialect::Postgres => "SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT part",
-            Dialect::MySql => "SAVEPOINT part",
-        };
-        let (mut parts, mut rejected) = (vec![changes], Vec::new());
-        while let Some(part) = parts.pop().filter(|_| rejected.len() < REJECTED_MAX) {
-            let mut script = Script::new(self.target.literals());
-            script.push(opening.to_owned());
-            script.add_changes(part);
-            let failure = match apply(session, &script).await {
-                Ok(()) => {
-                    progress.note_accepted(part);
-                    opening = "RELEASE SAVEPOINT part; SAVEPOINT part";
-                    continue;
-                }
-                Err(Setback::Failed(failure)) if failure.cause == Cause::Row => failure,
-                Err(setback @ (Setback::Failed(_) | Setback::Fenced)) => return Err(setback),
-                Err(Setback::Rejected(moves)) => return Err(Setback::Rejected([rejected, moves].concat())),
-            };
-            opening = "ROLLBACK TO SAVEPOINT part";
-            let [change] = part else {
-                parts.extend([&part[part.len() / 2..], &part[..part.len() / 2]]);
-                continue;
-            };
-            let why = reason(change, &failure);
-            if !failure.is_duplicate {
-                progress.refusals.note_refused(change.offset, effect(change), &why);
-            }
-            rejected.push((change.offset, why));
-        }
-        if rejected.is_empty() { Ok(()) } else { Err(Setback::Rejected(rejected)) }
-    }
-}
-
-fn effect(change: &Change) -> Effect {
-    if matches!(change.action, Action::Delete | Action::Truncate) { Effect::Delete } else { Effect::Write }
-}
-
-/// MySQL reports a collision with another key as the overflow of the sum with `~0` that guards its upserts.
-fn reason(change: &Change, failure: &Failure) -> String {
-    let is_guard =
-        change.shape.guard().is_some() && ["in '~0 +", "in '(~(0) +"].iter().any(|sum| failure.message.contains(sum));
-    format!("table {}: {}", change.shape.table, if is_guard { OTHER_KEY } else { &failure.message })
 }
 
 async fn roll_back(mut session: Lease<'_>) -> Done {

@@ -38,6 +38,8 @@ pub(crate) struct Connection {
 pub(crate) struct Refusal {
     pub(crate) sqlstate: String,
     pub(crate) message: String,
+    /// The server's function that has reported the error.
+    pub(crate) routine: String,
     /// The message with its detail and its hint.
     explained: String,
 }
@@ -66,6 +68,7 @@ impl Refusal {
         Refusal {
             sqlstate: field(b'C').unwrap_or_default(),
             message: field(b'M').unwrap_or_default(),
+            routine: field(b'R').unwrap_or_default(),
             explained: parts.join(". "),
         }
     }
