@@ -110,7 +110,7 @@ impl TableWriter {
             return Ok(Ok(count));
         };
         let before = records.partition_point(|(offset, _)| *offset < first);
-        let mut count = self.complete_length(&records[..before]).await?;
+        let mut count = self.departure_start(&records[..before]);
         if remedy != Remedy::LaterRecords || !self.patience.may_hold(now, &records[count..]) {
             // The other rejections may be mere consequences of these.
             let end = if remedy == Remedy::LaterRecords { self.patience.abandoned_end(first) } else { None };
@@ -126,12 +126,16 @@ impl TableWriter {
 
     /// Returns the number of records before a delete at the end that waits for the create of its row's new key.
     async fn complete_length(&mut self, records: &[&(i64, Record)]) -> Done<usize> {
-        let start = records.len() - if self.can_move() { departure_length(records) } else { 0 };
+        let start = self.departure_start(records);
         if start == records.len() {
             return Ok(start);
         }
         let (deletes, bad) = Box::pin(self.changes(&records[start..])).await?;
         Ok(if bad.is_empty() && self.patience.awaits_arrival(&deletes) { start } else { records.len() })
+    }
+
+    fn departure_start(&self, records: &[&(i64, Record)]) -> usize {
+        records.len() - if self.can_move() { departure_length(records) } else { 0 }
     }
 
     fn can_move(&self) -> bool {
