@@ -103,6 +103,31 @@ def foreign_key_that_is_added_later_loses_no_row(bench: Bench) -> None:
     bench.wait_for_rows("select * from tree order by id", [(1, 1), (3, 1), (4, 3)])
 
 
+def user_with_privileges_on_one_table_loses_no_row(bench: Bench) -> None:
+    bench.sql("create table own (id int primary key, parent int, foreign key (parent) references own (id) on delete cascade)")
+    bench.sql(f"create user tenant {'password' if bench.is_postgres else 'identified by'} 'secret'; grant all on own to tenant")
+    bench.sql("insert into own values (1, 1), (2, 1), (3, 2), (4, 3)")
+    bench.send("own", (3, struct(parent=1)), (2, None))
+    bench.sink("own", UPSERT | {"connection.user": "tenant"})
+    bench.wait_for_rows("select * from own order by id", [(1, 1), (3, 1), (4, 3)])
+
+
+def refused_change_of_a_key_starts_no_cascade(bench: Bench) -> None:
+    """The row 2 would get the key 20 with a bad value. Under `set null`, a refused update becomes a delete and an insert."""
+    for table, rule, n, expected in (("kept", "cascade", 13, [(1, 1), (2, 1), (3, 2), (5, 1)]),
+                                     ("moved", "set null", 0, [(1, 1), (3, None), (5, 1), (20, 1)])):
+        bench.sql(f"create table {table} (id int primary key, parent int, n int check (n <> 13), "
+                  f"foreign key (parent) references {table} (id) on delete {rule})")
+        bench.sql(f"insert into {table} values (1, 1, 0), (2, 1, 0), (3, 2, 0)")
+        lines = [f'__debezium.newkey={{"id":20}}\t{struct(id=2)}\tNULL', f'__debezium.oldkey={{"id":2}}\t{struct(id=20)}\t{struct(parent=1, n=n)}']
+        properties = ("parse.key=true", "parse.headers=true", "headers.key.separator==", "null.marker=NULL")
+        bench.node.tool("console-producer", "--topic", bench.prefix + table, *(word for it in properties for word in ("--reader-property", it)),
+                        input_text="".join(f"{line}\n" for line in lines))
+        bench.send(table, (5, struct(parent=1, n=0)))
+        bench.sink(table, UPSERT | {"errors.tolerance": "all", "consumer.override.max.poll.records": "1"})
+        bench.wait_for_rows(f"select id, parent from {table} order by id", expected)
+
+
 def row_whose_parent_never_comes_is_bad(bench: Bench) -> None:
     """Each record is a batch, so the orphan is rejected after its own batch. The row 2 only precedes its parent."""
     settings = UPSERT | {"consumer.override.max.poll.records": "1"}
@@ -276,5 +301,6 @@ STORIES = [
     changed_offsets_reach_the_target, user_of_a_java_connector_needs_no_further_privilege, bad_input_names_its_remedy,
     topic_that_is_made_anew_is_read_from_its_start, second_unique_index_merges_no_keys, generated_key_is_left_to_the_database,
     record_that_spoils_its_whole_request_is_skipped, foreign_key_that_is_added_later_loses_no_row, row_whose_parent_never_comes_is_bad,
+    user_with_privileges_on_one_table_loses_no_row, refused_change_of_a_key_starts_no_cascade,
     partitions_that_share_a_transaction_keep_their_own_fate, restart_of_the_database_is_outlasted,
 ]

@@ -34,8 +34,9 @@ CHANGES = (
     "update # set id = {new} where id = {a}", "delete from # where id = {a}; insert into # values ({a}, {b}, {new}, 0)")
 TREE = "primary key (id), foreign key (parent) references # (id)"
 SHIFTS = ("update # set $ = $ + 1 where $ >= {a}", "update # set $ = $ - 1 where $ <= {a}", "update # set $ = {a} + {b} - $ where $ in ({a}, {b})",
-          "update # set $ = {b}, n = -{new} where $ = {a}; update # set $ = {new} where n = -{new}",
           "insert into # values ({a}, null, {a}, -{new}); delete from # where $ = {a} and n <> -{new}")
+# A row passes through the value of an unchanged row. For a key, the log does not show that.
+PASSING = "update # set place = {b}, n = -{new} where place = {a}; update # set place = {new} where n = -{new}"
 LEDGER = "create table @.ledger (number serial primary key, id int, n int)"
 NOTE = "insert into @.ledger (id, n) values (old.id, old.n)"
 
@@ -54,9 +55,10 @@ COMMON = [TiedTable("cascading", f"{TREE} on delete cascade on update cascade",
           TiedTable("orphaning", f"{TREE} on delete set null"), TiedTable("restricting", TREE)]
 OF_POSTGRES = [
     TiedTable("deferring", f"{TREE} deferrable", changes=("update # set id = {new} where id = {a}; update # set parent = {new} where parent = {a}",)),
+    TiedTable("following", f"{TREE} on delete set null on update cascade"),
     TiedTable("coded", "primary key (id), unique (place), foreign key (parent) references # (place) on delete cascade on update cascade",
               changes=("update # set place = {new} where place = {a}; update # set place = {a} where id = {b}",)),
-    TiedTable("places", "primary key (id), unique (place) deferrable", changes=_shifts("place")),
+    TiedTable("places", "primary key (id), unique (place) deferrable", changes=(*_shifts("place"), PASSING)),
     TiedTable("shifting", "primary key (id) deferrable", ("alter table # replica identity full",), _shifts("id")),
     TiedTable("pruning", "primary key (id)", _postgres_trigger("delete from # where parent = old.id")),
     TiedTable("noting", "primary key (id)", (LEDGER, *_postgres_trigger(NOTE)), ledger="ledger")]

@@ -39,12 +39,14 @@ pub(crate) struct Failure {
     fault: Fault,
 }
 
-/// A constraint that refuses a row because of other rows.
+/// Why a row is refused because of other rows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Violation {
     /// A unique index or an exclusion constraint has the values of the row already.
     Unique,
     ForeignKey,
+    /// The row that an update expects does not exist.
+    MissingRow,
 }
 
 /// What must change for a statement to succeed.
@@ -217,17 +219,16 @@ impl Failure {
         let state = refusal.sqlstate.as_str();
         let cause = match (state.get(..2), state) {
             // A policy of row-level security refuses single rows.
-            (_, "42501") if refusal.routine == "ExecWithCheckOptions" => Cause::Row,
+            (_, "42501") if &*refusal.routine == "ExecWithCheckOptions" => Cause::Row,
             (_, "42501") => Cause::Privilege,
             (_, "42P01" | "3F000") => Cause::NoTable,
             (_, "40001" | "40P01") => Cause::Conflict,
             (Some("08" | "53" | "55" | "57" | "58"), _) => Cause::Server,
             // Types such as tsvector report a bad value as a syntax error, and hstore and PostGIS as an internal one.
-            (Some("21" | "22" | "23" | "27" | "44" | "54" | "P0"), _) | (_, "42601" | "42602" | "42622" | "XX000") => {
-                Cause::Row
-            }
-            // A trigger can raise any state.
-            _ if refusal.routine == "exec_stmt_raise" => Cause::Row,
+            (Some("21" | "22" | "23" | "27" | "44" | "54" | "P0"), _)
+            | (_, "42601" | "42602" | "42622" | "428C9" | "XX000") => Cause::Row,
+            // A trigger can raise any other state. The classes above ask for a later attempt.
+            _ if &*refusal.routine == "exec_stmt_raise" => Cause::Row,
             (Some("42" | "0A"), _) => Cause::Definition,
             _ => Cause::Server,
         };

@@ -4,7 +4,8 @@ use super::event::{Event, Gaps, Operation};
 use super::literal::{Conversion, Literals};
 use super::settings::Mode;
 use super::table::{Column, Shape};
-use crate::connection::Dialect;
+use super::ties::Tie;
+use crate::connection::{Dialect, Violation};
 use ottla_connector::Value;
 use ottla_connector::data::BadRecord;
 use ottla_connector::refusals::Effect;
@@ -24,7 +25,7 @@ pub(super) enum Action {
     Patch,
     /// A patch of a row that has got another key.
     Move,
-    /// The update that gives a row another key and all values. A write follows, because the old row may be missing.
+    /// A write of a row that has got another key. It is an update, so that no delete of the old key cascades.
     Rekey,
 }
 
@@ -41,6 +42,8 @@ pub(super) struct Change {
     ends: Vec<usize>,
     /// The delete of the old key that a move or a rekey stands in for.
     pub(super) old: Option<Box<Change>>,
+    /// The write of the new key that a rekey stands in for.
+    pub(super) new: Option<Box<Change>>,
 }
 
 impl Change {
@@ -78,7 +81,7 @@ impl Change {
             }
             ends.push(sql.len());
         }
-        Ok(Change { offset, transaction: event.transaction, action, shape, literals: sql, ends, old: None })
+        Ok(Change { offset, transaction: event.transaction, action, shape, literals: sql, ends, old: None, new: None })
     }
 
     /// Returns the literals of the key.
@@ -93,6 +96,18 @@ impl Change {
 
     pub(super) fn effect(&self) -> Effect {
         if matches!(self.action, Action::Delete | Action::Truncate) { Effect::Delete } else { Effect::Write }
+    }
+
+    /// Returns whether later changes can end a violation of this change, as they may have done in the source.
+    pub(super) fn may_pass_later(&self, violation: Option<Violation>) -> bool {
+        let ties = &self.shape.ties;
+        match violation {
+            Some(Violation::ForeignKey) => {
+                ties.has(Tie::SelfReference) || (ties.has(Tie::Deferrable) && self.transaction.is_some())
+            }
+            Some(Violation::Unique) => ties.has(Tie::DeferrableUnique),
+            Some(Violation::MissingRow) | None => false,
+        }
     }
 
     /// Returns whether this change leaves no value of an earlier write to the same row.
@@ -125,9 +140,13 @@ impl Change {
             Action::Move | Action::Rekey => 1,
             // Patches are separate statements in any case.
             Action::Patch | Action::Truncate => options.rows_max,
-            Action::Write | Action::Delete if ties.acts_after_statement && options.mode != Mode::Insert => 1,
-            Action::Write | Action::Delete if ties.has_triggers && !is_insert => 1,
-            Action::Write | Action::Delete => match (ties.refers_to_itself, dialect) {
+            Action::Write | Action::Delete if ties.has(Tie::AfterStatement) && options.mode != Mode::Insert => 1,
+            Action::Write | Action::Delete
+                if ties.has_any(&[Tie::Trigger, Tie::PossibleCycle, Tie::Unknown]) && !is_insert =>
+            {
+                1
+            }
+            Action::Write | Action::Delete => match (ties.has(Tie::SelfReference), dialect) {
                 // PostgreSQL checks foreign keys at the end of a statement, so its rows may refer to each other.
                 (true, Dialect::Postgres) => usize::MAX,
                 (true, Dialect::MySql) if !is_insert => 1,
@@ -151,9 +170,12 @@ pub(super) fn push_arrival(changes: &mut Vec<Change>, mut arrival: Change, depar
     let is_delete = |old: &Change| old.action == Action::Delete && old.has_table_and_key_of(&arrival);
     if arrival.action == Action::Move {
         arrival.old = changes.drain(start..).next().map(Box::new);
-    } else if arrival.action == Action::Write && changes.get(start).is_some_and(is_delete) {
+    } else if arrival.action == Action::Write
+        && arrival.shape.ties.needs_key_update()
+        && changes.get(start).is_some_and(is_delete)
+    {
         let old = changes.drain(start..).next().map(Box::new);
-        changes.push(Change { action: Action::Rekey, old, ..arrival.clone() });
+        arrival = Change { action: Action::Rekey, old, new: Some(Box::new(arrival.clone())), ..arrival };
     }
     changes.push(arrival);
 }
@@ -172,14 +194,14 @@ fn without_value(mode: Mode, gaps: Gaps) -> Option<Action> {
 /// Applying the groups in order has the result of applying the changes one by one.
 pub(super) struct ChangeGroups<'a> {
     pub(super) groups: Vec<Vec<&'a Change>>,
-    /// The tables whose changes were sorted or dropped, which is right only while they have no ties.
-    pub(super) reordered: Vec<&'a Shape>,
+    /// The tables whose statements are right only while they get no ties: their changes are reordered, or have deletes.
+    pub(super) untied: Vec<&'a Shape>,
 }
 
 impl<'a> ChangeGroups<'a> {
     pub(super) fn new(literals: Literals<'_>, mut changes: &'a [Change]) -> ChangeGroups<'a> {
         let options = literals.options;
-        let (mut ordered, mut reordered) = (Vec::with_capacity(changes.len()), Vec::new());
+        let (mut ordered, mut untied) = (Vec::with_capacity(changes.len()), Vec::new());
         while !changes.is_empty() {
             let (run, rest) = changes.split_at(run_length(changes));
             let start = ordered.len();
@@ -188,12 +210,17 @@ impl<'a> ChangeGroups<'a> {
             } else {
                 ordered.extend(run)
             }
-            if !ordered[start..].iter().map(|change| change.offset).eq(run.iter().map(|change| change.offset)) {
-                reordered.push(&*run[0].shape);
+            let is_reordered =
+                !ordered[start..].iter().map(|change| change.offset).eq(run.iter().map(|change| change.offset));
+            // A delete may be one half of a changed key.
+            let deletes =
+                !run[0].shape.ties.needs_key_update() && run.iter().any(|change| change.action == Action::Delete);
+            if is_reordered || deletes {
+                untied.push(&*run[0].shape);
             }
             changes = rest;
         }
-        ChangeGroups { groups: groups(literals, ordered), reordered }
+        ChangeGroups { groups: groups(literals, ordered), untied }
     }
 }
 

@@ -12,6 +12,7 @@ use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
 const COORDINATES: [&str; 3] = ["__connect_topic", "__connect_partition", "__connect_offset"];
+const ENVELOPE: &str = ".Envelope";
 const NO_SCHEMA: &str = "has no schema. Use a converter with schemas, such as Avro or JSON with schemas.enable=true";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -102,7 +103,7 @@ impl<'a> Event<'a> {
     pub(super) fn of(options: &Options, offset: i64, record: &'a Record) -> Result<Option<Event<'a>>, BadRecord> {
         let value = record.value.schema.as_ref().map(|schema| (schema, &record.value.value));
         let name = schema_name(record);
-        let code = value.filter(|_| name.ends_with(".Envelope")).and_then(|value| field(value, "op")?.1.as_str());
+        let code = value.filter(|_| name.ends_with(ENVELOPE)).and_then(|value| field(value, "op")?.1.as_str());
         let part = |name| value.and_then(|value| field(value, name));
         let (operation, row) = match code {
             None if record.value.is_null() => (Operation::Delete, None),
@@ -289,8 +290,12 @@ impl<'a> Event<'a> {
     }
 }
 
-/// Returns the name of a record's value, or the empty text.
-pub(super) fn schema_name(record: &Record) -> &str {
+/// Returns whether a record's schema has a name of Debezium's, with or without its envelope.
+pub(super) fn is_named_by_debezium(record: &Record) -> bool {
+    [ENVELOPE, ".Value"].iter().any(|end| schema_name(record).ends_with(end))
+}
+
+fn schema_name(record: &Record) -> &str {
     record.value.schema.as_ref().and_then(|schema| schema.name.as_deref()).unwrap_or_default()
 }
 

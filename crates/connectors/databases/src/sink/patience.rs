@@ -7,18 +7,19 @@
 //! So a writer that rejects a held record announces the held offsets and fails, and its successor does not wait for them.
 
 use super::change::Change;
-use super::event::schema_name;
+use super::event::is_named_by_debezium;
 use ottla_connector::{Batch, Record, Wait, begin_wait};
 use ottla_host::Monotonic;
 use std::ops::Range;
 use std::time::Duration;
 
-/// Records wait for so many empty batches, a second each. Then the partition has no more of their transaction.
+/// A delete waits for so many empty batches, a second each. Then the create of the new key is in another partition.
 const QUIET_PUTS_MAX: u8 = 3;
 /// A stalled broker also causes empty batches. So a delete that could cascade waits for more of them.
 const CASCADE_PUTS_MAX: u8 = 30;
-/// The bounds for any violation. A database has accepted each row of Debezium's, so such a row also outwaits a quiet partition.
-const WAIT_MAX: Duration = Duration::from_secs(30);
+/// A violation waits so long. A database has accepted each row of Debezium's, so such a row waits longer.
+const SHORT_WAIT: Duration = Duration::from_secs(3);
+const LONG_WAIT: Duration = Duration::from_secs(30);
 const HELD_BYTES_MAX: usize = 32 << 20;
 /// Held records are tried again after this time, or when their number has doubled.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,7 +43,7 @@ struct HeldViolation {
     /// The time of the last attempt, and the number of records that it has left.
     tried_at: Monotonic,
     tried: usize,
-    /// Shows the wait in the task's status once the partition is quiet.
+    /// Shows the wait in the task's status once it is long.
     shown: Option<Wait>,
 }
 
@@ -73,26 +74,26 @@ impl WriterPatience {
     /// Returns whether these records, of which the first violates a constraint, may wait for later ones.
     pub(super) fn may_hold(&self, now: Monotonic, records: &[&(i64, Record)]) -> bool {
         let Some((first, record)) = records.first() else { return false };
+        let wait_max = if is_named_by_debezium(record) { LONG_WAIT } else { SHORT_WAIT };
         let is_overdue =
-            self.violation.as_ref().is_some_and(|held| held.first >= *first && now - held.since >= WAIT_MAX);
+            self.violation.as_ref().is_some_and(|held| held.first >= *first && now - held.since >= wait_max);
         let bytes: usize = records.iter().map(|(_, record)| record.key.value.size() + record.value.value.size()).sum();
-        let may_go_on = self.quiet_puts < QUIET_PUTS_MAX
-            || [".Envelope", ".Value"].iter().any(|end| schema_name(record).ends_with(end));
-        *first >= self.abandoned.end && may_go_on && !is_overdue && bytes <= HELD_BYTES_MAX
+        *first >= self.abandoned.end && !is_overdue && bytes <= HELD_BYTES_MAX
     }
 
     /// Notes the records that an attempt has left because of a violation.
     pub(super) fn hold(&mut self, now: Monotonic, records: &[&(i64, Record)]) {
         let earlier = self.violation.take();
         self.violation = records.first().map(|&&(first, _)| {
-            let (since, shown) = earlier.filter(|held| held.first == first).map_or((now, None), |held| (held.since, held.shown));
+            let earlier = earlier.filter(|held| held.first == first);
+            let since = earlier.as_ref().map_or(now, |held| held.since);
             let show = || {
                 begin_wait(&format!(
-                    "offset {first} of {} violates a constraint, and waits up to {WAIT_MAX:?} for the rest of its transaction",
+                    "offset {first} of {} violates a constraint, and waits up to {LONG_WAIT:?} for the rest of its transaction",
                     records[0].1.topic
                 ))
             };
-            let shown = shown.or_else(|| (self.quiet_puts >= QUIET_PUTS_MAX).then(show));
+            let shown = earlier.and_then(|held| held.shown).or_else(|| (now - since >= SHORT_WAIT).then(show));
             HeldViolation { first, since, tried_at: now, tried: records.len(), shown }
         });
     }

@@ -9,7 +9,7 @@ use super::change::{Action, Change};
 use super::literal::Literals;
 use super::settings::Mode;
 use super::statements::Script;
-use super::transaction::{Rejection, Remedy, Setback, apply};
+use super::transaction::{Prospect, Rejection, Setback, apply};
 use crate::connection::{Cause, Dialect, Failure, Session, Violation};
 use ottla_connector::refusals::Refusals;
 use std::collections::BTreeMap;
@@ -55,7 +55,12 @@ impl<'a> RowSieve<'a> {
                 Some(at) => parts.extend([&part[at..], &part[..at]]),
                 None => match (self.attempt(part).await?, part) {
                     (None, _) => {}
-                    (Some(failure), [change]) => self.handle_refusal(change, failure).await?,
+                    (Some(failure), [change]) if change.action == Action::Rekey => {
+                        parts.extend(
+                            self.replace_rekey(change, &failure).await?.into_iter().rev().map(std::slice::from_ref),
+                        );
+                    }
+                    (Some(failure), [change]) => self.handle_refusal(change, failure),
                     (Some(_), _) => parts.extend([&part[middle(part)..], &part[..middle(part)]]),
                 },
             }
@@ -104,17 +109,30 @@ impl<'a> RowSieve<'a> {
         }
     }
 
-    async fn handle_refusal(&mut self, change: &'a Change, failure: Failure) -> Result<(), Setback> {
-        let may_pass = failure.violation == Some(Violation::ForeignKey) && change.shape.ties.allows_transit();
-        match change.action {
-            // The row may name a parent whose key the same statement has changed. A write with its values follows.
-            Action::Rekey if may_pass => {
-                let mut script = self.script();
-                script.add_key_alone(change);
-                if let Some(failure) = self.run(script).await? {
-                    self.reject(change, &failure);
-                }
+    /// Returns the changes that take the place of a refused rekey.
+    async fn replace_rekey(&mut self, rekey: &'a Change, failure: &Failure) -> Result<Vec<&'a Change>, Setback> {
+        let (old, new) = (rekey.old.as_deref(), rekey.new.as_deref());
+        if failure.violation == Some(Violation::MissingRow) {
+            return Ok(Vec::from_iter(new));
+        }
+        // The row may name a parent whose key the same statement has changed.
+        if failure.violation == Some(Violation::ForeignKey) && rekey.may_pass_later(failure.violation) {
+            let mut script = self.script();
+            script.add_key_alone(rekey);
+            if self.run(script).await?.is_none() {
+                return Ok(Vec::from_iter(new));
             }
+        }
+        if rekey.shape.ties.may_cascade() {
+            self.reject(rekey, failure);
+            return Ok(Vec::new());
+        }
+        Ok(old.into_iter().chain(new).collect())
+    }
+
+    fn handle_refusal(&mut self, change: &'a Change, failure: Failure) {
+        let may_pass = failure.violation == Some(Violation::ForeignKey) && change.may_pass_later(failure.violation);
+        match change.action {
             Action::Write | Action::Patch | Action::Delete if may_pass && self.postponed.len() < POSTPONED_MAX => {
                 self.postponed.insert(change.row(), (change, failure));
             }
@@ -122,7 +140,6 @@ impl<'a> RowSieve<'a> {
                 self.reject(change, &failure);
             }
         }
-        Ok(())
     }
 
     /// Returns the index of the first change that must not overtake the postponed ones.
@@ -167,22 +184,16 @@ impl<'a> RowSieve<'a> {
     }
 
     fn reject(&mut self, change: &Change, failure: &Failure) {
-        let ties = &change.shape.ties;
-        let may_be_transit = match failure.violation {
-            Some(Violation::ForeignKey) => ties.allows_transit(),
-            Some(Violation::Unique) => ties.has_deferrable_constraint,
-            None => false,
-        };
         let is_last_transaction = self.changes.last().is_some_and(|last| last.transaction == change.transaction);
-        let remedy = match (may_be_transit, is_last_transaction) {
-            (false, _) => Remedy::None,
-            (true, false) => Remedy::WholeTransaction,
-            (true, true) => Remedy::LaterRecords,
+        let prospect = match (change.may_pass_later(failure.violation), is_last_transaction) {
+            (false, _) => Prospect::Final,
+            (true, false) => Prospect::WithItsTransaction,
+            (true, true) => Prospect::WithLaterRecords,
         };
         let refused = (failure.violation != Some(Violation::Unique)).then(|| change.effect());
-        let rejection = Rejection { offset: change.offset, why: reason(change, failure), remedy, refused };
+        let rejection = Rejection { offset: change.offset, why: reason(change, failure), prospect, refused };
         // The writer notes the other rejections once they are final.
-        if remedy == Remedy::None {
+        if prospect == Prospect::Final {
             rejection.note(self.refusals);
         }
         self.rejected.push(rejection);

@@ -4,7 +4,7 @@ use super::change::{Action, Change, ChangeGroups};
 use super::literal::Literals;
 use super::settings::{Mode, Options};
 use super::table::{Access, Column, Shape};
-use super::ties::TiesVersion;
+use super::ties::{Tie, TiesVersion};
 use crate::connection::Dialect;
 use ottla_host::CollectTree;
 use std::collections::BTreeSet;
@@ -21,9 +21,9 @@ pub(super) struct SqlRequest<'a> {
 
 /// What a query among the statements must return.
 pub(super) enum ResultCheck<'a> {
-    /// The count of the rows that patches or a move have met. Such a change cannot create its row.
+    /// The count of the rows that patches or a move have met, or that a rekey finds. Such a change cannot create its row.
     Rows { expected: usize, first: &'a Change },
-    /// The version of the ties of a table whose changes were reordered.
+    /// The version of the ties of a table whose statements rely on their absence.
     Ties { table: &'a str, version: &'a str },
 }
 
@@ -44,13 +44,13 @@ impl<'a> Script<'a> {
     /// Adds the statements that apply changes of one partition.
     pub(super) fn add_changes(&mut self, changes: &'a [Change]) {
         let literals = Literals { dialect: self.dialect, options: self.options };
-        let ChangeGroups { groups, reordered } = ChangeGroups::new(literals, changes);
+        let ChangeGroups { groups, untied } = ChangeGroups::new(literals, changes);
         // The source may have deferred its constraints, so they hold only after the last change.
-        if changes.iter().any(|change| change.shape.ties.has_deferrable_constraint) {
+        if changes.iter().any(|change| change.shape.ties.has(Tie::Deferrable)) {
             self.push("SET CONSTRAINTS ALL DEFERRED".to_owned());
         }
         for group in groups {
-            let is_whole = self.dialect == Dialect::Postgres && group[0].shape.ties.refers_to_itself;
+            let is_whole = self.dialect == Dialect::Postgres && group[0].shape.ties.has(Tie::SelfReference);
             let mut bytes = 0;
             for rows in group.split_inclusive(|change| {
                 bytes = if bytes > TEXT_BYTES { 0 } else { bytes } + change.literals.len();
@@ -60,7 +60,7 @@ impl<'a> Script<'a> {
             }
         }
         // The statements have locked their tables by now, so no tie can be added between this check and the commit.
-        for Shape { table, ties, .. } in reordered {
+        for Shape { table, ties, .. } in untied {
             if let Some(TiesVersion { query, result }) = &ties.version
                 && self.checked.insert((table, result))
             {
@@ -75,14 +75,17 @@ impl<'a> Script<'a> {
     }
 
     fn add(&mut self, rows: &[&'a Change]) {
-        let Some(first) = rows.first() else { return };
+        let Some(&first) = rows.first() else { return };
         let shape = &*first.shape;
         match (first.action, self.options.mode, self.dialect) {
             // MySQL's TRUNCATE would commit the transaction.
             (Action::Truncate, ..) => self.push(format!("DELETE FROM {}", shape.table)),
             (Action::Delete, ..) => self.push(self.delete(shape, rows)),
             (Action::Write, Mode::Insert, _) => self.push(self.insert(shape, rows)),
-            (Action::Rekey, ..) => self.rekey(first, shape.columns.len()),
+            (Action::Rekey, ..) => {
+                first.old.iter().for_each(|old| self.count(&[old]));
+                self.rekey(first, shape.columns.len());
+            }
             (Action::Write, Mode::Upsert, _) if shape.has_deferrable_key => {
                 if changeable(shape).next().is_some() {
                     self.push(update_all(shape, rows));
@@ -174,8 +177,12 @@ impl<'a> Script<'a> {
         let cells =
             || new.cells().enumerate().map(|(at, (column, literal))| (column, literal.filter(|_| at < columns)));
         let written = || cells().filter(|(column, _)| column.access != Access::Generated);
-        if new.shape.key().iter().all(|column| column.access != Access::Identity) {
-            let changed = assignments(written().filter(|(column, _)| column.access == Access::Free));
+        // PostgreSQL refuses to update an identity column. That refusal is better than a delete that cascades.
+        if new.shape.key().iter().all(|column| column.access != Access::Identity)
+            || new.shape.ties.has(Tie::DeleteCascade)
+        {
+            let changed =
+                assignments(written().filter(|(column, _)| column.field.is_key || column.access == Access::Free));
             if !changed.is_empty() {
                 self.push(format!("UPDATE {table} SET {changed} WHERE {from}"));
             }

@@ -5,7 +5,7 @@ use super::literal::{Conversion, Family, Literals, Target};
 use super::meaning::{Abilities, ColumnTypes, Meaning, parameter_text};
 use super::name::{TableName, folded};
 use super::settings::Words;
-use super::ties::TableTies;
+use super::ties::{TableTies, Tie};
 use crate::connection::{Cause, Dialect, Failure, Session};
 use crate::marks::SNAPSHOT_ONLY;
 use ottla_connector::{Done, Fault, Value};
@@ -69,7 +69,7 @@ impl Shape {
     /// Returns the first column of the key if a row can collide with that of another key.
     pub(super) fn guard(&self) -> Option<&Column> {
         let is_plain = self.key().iter().all(|column| column.access == Access::Free);
-        self.key().first().filter(|_| self.ties.has_second_unique_index && is_plain)
+        self.key().first().filter(|_| self.ties.has(Tie::SecondUniqueIndex) && is_plain)
     }
 }
 

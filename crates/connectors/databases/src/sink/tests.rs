@@ -1,4 +1,4 @@
-use super::change::{Action, Change, ChangeGroups};
+use super::change::{Action, Change, ChangeGroups, push_arrival};
 use super::event::Event;
 use super::literal::{Conversion, Literals, Target};
 use super::meaning::Meaning;
@@ -7,7 +7,7 @@ use super::patience::WriterPatience;
 use super::settings::Options;
 use super::statements::{ResultCheck, Script};
 use super::table::{Access, Found, FoundColumn, Shape, Table};
-use super::ties::{TableTies, TiesVersion};
+use super::ties::{TableTies, Tie, TiesVersion};
 use super::unavailable::{Placeholder, departure, departure_length};
 use super::{Confluent, Debezium, Original};
 use crate::connection::Dialect::{self, MySql, Postgres};
@@ -118,6 +118,10 @@ fn batch_has_the_newest_change_of_each_key_in_the_order_of_keys() {
     );
 }
 
+fn tied(ties: &[Tie]) -> TableTies {
+    TableTies { ties: ties.into(), version: None }
+}
+
 /// Returns the offsets of the changes in each statement.
 fn statements(dialect: Dialect, ties: fn() -> TableTies, records: &str) -> Vec<Vec<i64>> {
     let literals = Literals { dialect, options: &options(UPSERT) };
@@ -129,9 +133,9 @@ fn statements(dialect: Dialect, ties: fn() -> TableTies, records: &str) -> Vec<V
 #[test]
 fn table_with_ties_gets_every_change_in_order() {
     let history = "9:a,b 8:a,b 7 6 9:c,d";
-    let tree = || TableTies { refers_to_itself: true, ..TableTies::default() };
-    let before = || TableTies { has_triggers: true, ..TableTies::default() };
-    let after = || TableTies { has_triggers: true, acts_after_statement: true, ..TableTies::default() };
+    let tree = || tied(&[Tie::SelfReference]);
+    let before = || tied(&[Tie::Trigger]);
+    let after = || tied(&[Tie::Trigger, Tie::AfterStatement]);
     assert_eq!(statements(Postgres, tree, history), [vec![0, 1], vec![2, 3], vec![4]]);
     assert_eq!(statements(MySql, tree, history), [vec![0, 1], vec![2], vec![3], vec![4]]);
     assert_eq!(statements(Postgres, before, history), [vec![0, 1], vec![2], vec![3], vec![4]]);
@@ -139,14 +143,14 @@ fn table_with_ties_gets_every_change_in_order() {
 }
 
 #[test]
-fn only_a_reordered_batch_checks_that_its_table_has_no_new_tie() {
+fn batch_that_is_reordered_or_deletes_checks_that_its_table_has_no_new_tie() {
     let literals = Literals { dialect: Postgres, options: &options(UPSERT) };
     let ties = || TableTies {
         version: Some(TiesVersion { query: "SELECT".into(), result: "7".into() }),
         ..TableTies::default()
     };
     let is_checked = |records| script(literals, &tied_changes(ties, literals, records)).ends_with("expect ties 7");
-    assert_eq!(["1:a,b 2", "1:a,b 1:c,d", "1 2:a,b 3:a,b"].map(is_checked), [true, true, false]);
+    assert_eq!(["1 2:a,b", "1:a,b 1:c,d", "2:a,b 3:a,b"].map(is_checked), [true, true, false]);
 }
 
 #[test]
@@ -154,8 +158,8 @@ fn violation_waits_for_a_bounded_time_and_not_again_in_the_next_writer() {
     let (mut patience, records) = (WriterPatience::default(), [&(5, record("1:a,b"))]);
     let at = |seconds| Monotonic(0) + Duration::from_secs(seconds);
     patience.hold(at(0), &records);
-    patience.hold(at(20), &records);
-    assert_eq!([29, 30].map(|seconds| patience.may_hold(at(seconds), &records)), [true, false]);
+    patience.hold(at(1), &records);
+    assert_eq!([2, 3].map(|seconds| patience.may_hold(at(seconds), &records)), [true, false]);
     let (mut next, mut batch) = (WriterPatience::default(), Batch::new(Vec::new(), 0));
     batch.announce(&patience.abandon(5..6));
     next.note_batch(&batch);
@@ -222,6 +226,20 @@ fn row_with_a_new_key_keeps_its_unavailable_value() {
 }
 
 #[test]
+fn changed_key_is_one_update_only_if_a_delete_could_reach_other_rows() {
+    let literals = Literals { dialect: MySql, options: &options(UPSERT) };
+    let sql = |ties| {
+        let mut changes = tied_changes(ties, literals, "1 2:x,y+__debezium.oldkey=1");
+        let create = changes.pop().unwrap();
+        push_arrival(&mut changes, create, Some(0));
+        script(literals, &changes)
+    };
+    let update = sql(|| tied(&[Tie::Referenced]));
+    assert!(update.ends_with(";UPDATE t SET id=2,a='x',b='y' WHERE id=1"), "{update}");
+    assert!(sql(TableTies::default).starts_with("DELETE FROM t WHERE (id) IN ((1));INSERT"));
+}
+
+#[test]
 fn columns_that_the_database_fills_are_not_assigned() {
     let upsert = |key, other| {
         let literals = Literals { dialect: Postgres, options: &options(UPSERT) };
@@ -241,7 +259,7 @@ fn columns_that_the_database_fills_are_not_assigned() {
 #[test]
 fn mysql_does_not_update_the_row_of_another_key() {
     let literals = Literals { dialect: MySql, options: &options(UPSERT) };
-    let ties = || TableTies { has_second_unique_index: true, ..TableTies::default() };
+    let ties = || tied(&[Tie::SecondUniqueIndex]);
     assert!(
         script(literals, &tied_changes(ties, literals, "1:x,y"))
             .contains("UPDATE id=IF(~0+(NOT(id<=>VALUES(id))),id,NULL),a=")

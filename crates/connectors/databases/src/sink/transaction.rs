@@ -2,7 +2,7 @@
 
 use super::change::{Action, Change};
 use super::statements::{ResultCheck, Script};
-use crate::connection::{Cause, Dialect, Failure, Session};
+use crate::connection::{Cause, Dialect, Failure, Session, Violation};
 use ottla_connector::refusals::{Effect, Refusals};
 
 const NO_OLD_ROW: &str = "the row has got a new key and lacks an unchanged large value, which no old row supplies. \
@@ -20,25 +20,25 @@ pub(super) enum Setback {
 pub(super) struct Rejection {
     pub(super) offset: i64,
     pub(super) why: String,
-    pub(super) remedy: Remedy,
+    pub(super) prospect: Prospect,
     /// The record's effect if its refusal is a sign of the target's state.
     pub(super) refused: Option<Effect>,
 }
 
 /// What could let a rejected record pass, from the most final rejection to the least.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Remedy {
-    None,
+pub(super) enum Prospect {
+    Final,
     /// It violates a constraint alone, but may pass with its source's transaction once other bad records are removed.
-    WholeTransaction,
+    WithItsTransaction,
     /// Its source's transaction may also go on in the next batch.
-    LaterRecords,
+    WithLaterRecords,
 }
 
 impl Rejection {
     /// Returns the rejection of a record that the database has not seen.
     pub(super) fn bad(offset: i64, why: String) -> Rejection {
-        Rejection { offset, why, remedy: Remedy::None, refused: None }
+        Rejection { offset, why, prospect: Prospect::Final, refused: None }
     }
 
     pub(super) fn note(&self, refusals: &mut Refusals) {
@@ -105,6 +105,11 @@ pub(super) async fn apply(session: &mut Session, script: &Script<'_>) -> Result<
         for check in &request.checks {
             let [result] = results.next().unwrap_or_default();
             match check {
+                ResultCheck::Rows { first, .. } if first.action == Action::Delete && result == "0" => {
+                    let mut failure = Failure::new(Cause::Row, "no row has the old key".to_owned());
+                    failure.violation = Some(Violation::MissingRow);
+                    return Err(failure.into());
+                }
                 ResultCheck::Rows { expected, first } => {
                     lost_moves.extend(report_missing(first, expected.saturating_sub(result.parse().unwrap_or(0))));
                 }

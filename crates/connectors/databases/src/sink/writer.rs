@@ -10,7 +10,7 @@ use super::statements::Script;
 use super::table::{Shape, Table};
 use super::target::{SHAPES_MAX, SinkTarget};
 use super::transaction::TransactionScope::OnePartition;
-use super::transaction::{Rejection, Remedy, Setback, apply};
+use super::transaction::{Prospect, Rejection, Setback, apply};
 use super::unavailable::{departure, departure_length, is_arrival};
 use crate::connection::{Cause, Failure, Lease, Session};
 use ottla_connector::data::BadRecord;
@@ -75,6 +75,9 @@ impl Writer for TableWriter {
         let stored = match Box::pin(self.store(&records, progress)).await? {
             Ok(stored) => stored,
             Err(rejected) => {
+                let spared = Box::pin(self.spared_deletes(&records, &rejected)).await?;
+                held.retain(|(offset, _)| !spared.contains(offset));
+                batch.records.retain(|(offset, _)| !spared.contains(offset));
                 self.held = held;
                 return self.reject(batch, &rejected);
             }
@@ -105,23 +108,48 @@ impl TableWriter {
         let count = self.complete_length(records).await?;
         let mut rejected = self.commit_first(records, count, &mut progress).await?;
         let now = host().clock.monotonic();
-        let Some((remedy, first)) = rejected.iter().map(|it| (it.remedy, it.offset)).min() else {
+        let Some((prospect, first)) = rejected.iter().map(|it| (it.prospect, it.offset)).min() else {
             self.patience.hold(now, &[]);
             return Ok(Ok(count));
         };
         let before = records.partition_point(|(offset, _)| *offset < first);
-        let mut count = self.departure_start(&records[..before]);
-        if remedy != Remedy::LaterRecords || !self.patience.may_hold(now, &records[count..]) {
+        let start = self.departure_start(&records[..before]);
+        if prospect != Prospect::WithLaterRecords || !self.patience.may_hold(now, &records[start..]) {
             // The other rejections may be mere consequences of these.
-            let end = if remedy == Remedy::LaterRecords { self.patience.abandoned_end(first) } else { None };
-            rejected.retain(|rejection| rejection.remedy == remedy && end.is_none_or(|end| rejection.offset < end));
+            let end = if prospect == Prospect::WithLaterRecords { self.patience.abandoned_end(first) } else { None };
+            rejected.retain(|rejection| rejection.prospect == prospect && end.is_none_or(|end| rejection.offset < end));
             return Ok(Err(rejected));
         }
-        if !self.commit_first(records, count, &mut progress).await?.is_empty() {
-            count = 0;
+        // The records before the violation are stored, unless some of them need a later one too.
+        let stored = if self.commit_first(records, start, &mut progress).await?.is_empty() { start } else { 0 };
+        self.patience.hold(host().clock.monotonic(), &records[stored..]);
+        Ok(Ok(stored))
+    }
+
+    /// Returns the offsets of the deletes that are skipped with the rejected create of their row's new key.
+    /// Alone, such a delete could cascade to rows that the source still has.
+    async fn spared_deletes(&mut self, records: &[&(i64, Record)], rejected: &[Rejection]) -> Done<Vec<i64>> {
+        let mut spared = Vec::new();
+        for Rejection { offset, .. } in rejected {
+            let at = records.partition_point(|(earlier, _)| earlier < offset);
+            let is_pair =
+                |(_, create): &&(i64, Record)| is_arrival(create) && departure(&records[..at], create).is_some();
+            if !self.patience.may_reject || !records.get(at).is_some_and(is_pair) {
+                continue;
+            }
+            let leaving = &records[self.departure_start(&records[..at])..at];
+            let (deletes, _) = self.changes(leaving).await?;
+            if let Some(delete) = deletes.first().filter(|delete| delete.shape.ties.may_cascade()) {
+                tracing::warn!(
+                    table = delete.shape.table,
+                    offset,
+                    "a row keeps its old key, because its new key is rejected"
+                );
+                let is_rejected = |offset: &i64| rejected.iter().any(|rejection| rejection.offset == *offset);
+                spared.extend(leaving.iter().map(|(offset, _)| *offset).filter(|offset| !is_rejected(offset)));
+            }
         }
-        self.patience.hold(host().clock.monotonic(), &records[count..]);
-        Ok(Ok(count))
+        Ok(spared)
     }
 
     /// Returns the number of records before a delete at the end that waits for the create of its row's new key.
@@ -145,17 +173,17 @@ impl TableWriter {
     /// Gives the batch back without its bad records. Returns the result of `put`.
     fn reject(&mut self, batch: &mut Batch, rejected: &[Rejection]) -> Done<i64> {
         let earliest = rejected.iter().min_by_key(|rejection| rejection.offset);
-        if let (Some(Rejection { offset, why, .. }), Some((first, _)), Some((last, _))) =
-            (earliest, self.held.first(), self.held.last())
+        if let (Some(Rejection { offset, why, .. }), Some((last, _))) = (earliest, self.held.last())
             && offset <= last
             && self.patience.may_reject
         {
             batch.announce(&self.patience.abandon(*offset..last + 1));
             self.late_rejection = Some(Fault::Retry(format!("the target rejects offset {offset}: {why}")));
-            return Ok(*first);
+            // The offset stays where the last call has left it.
+            return Ok(0);
         }
         for rejection in rejected {
-            if rejection.remedy != Remedy::None {
+            if rejection.prospect != Prospect::Final {
                 rejection.note(&mut batch.refusals);
             }
             batch.reject(rejection.offset, &rejection.why)?;

@@ -39,7 +39,7 @@ pub(crate) struct Refusal {
     pub(crate) sqlstate: String,
     pub(crate) message: String,
     /// The server's function that has reported the error.
-    pub(crate) routine: String,
+    pub(crate) routine: Box<str>,
     /// The message with its detail and its hint.
     explained: String,
 }
@@ -68,7 +68,7 @@ impl Refusal {
         Refusal {
             sqlstate: field(b'C').unwrap_or_default(),
             message: field(b'M').unwrap_or_default(),
-            routine: field(b'R').unwrap_or_default(),
+            routine: field(b'R').unwrap_or_default().into(),
             explained: parts.join(". "),
         }
     }

@@ -3,9 +3,9 @@
 //! Why no change is lost: the slot advances only to the field `lsn_commit` of an offset that Kafka has committed. That
 //! field moves only behind a commit, or by a keepalive between transactions, so all changes before it are records.
 
-mod arrivals;
 mod messages;
 mod place;
+mod shared_keys;
 mod tables;
 
 pub(super) use messages::Messages;
@@ -16,11 +16,11 @@ use super::server::{CLOCK_US, LOG_END, Server, Stamp, VERSION_14, literal, quote
 use super::settings::FlushMode;
 use super::wire::pgoutput::{self, Message, Relation, Tuple};
 use super::wire::{Connection, Received, Replication, Status};
-use crate::changes::{Event, Offset, Operation, Origin, Position, Stream, TableId, Transaction};
-use arrivals::HeldArrivals;
+use crate::changes::{Change, Event, Offset, Operation, Origin, Position, Stream, TableId, Transaction};
 use ottla_connector::{Done, host};
 use ottla_host::Monotonic;
 use place::{Mark, Step};
+use shared_keys::WrittenRows;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::Tables;
@@ -42,7 +42,9 @@ pub(crate) struct PostgresStream {
     connection: Connection,
     messages: Arc<Messages>,
     tables: Tables,
-    arrivals: HeldArrivals,
+    written: WrittenRows,
+    /// The create that follows the last change, for a row that has shared its key.
+    repair: Option<Change>,
     place: Place,
     open: Option<Open>,
     /// The last event, or the last message that was dropped.
@@ -60,8 +62,6 @@ struct Open {
     upstream: Option<(String, u64)>,
     /// When the wait for its commit ends, for all its tables.
     awaited_until: Option<Monotonic>,
-    /// The position behind its commit, once that has arrived.
-    end: Option<u64>,
 }
 
 /// The flushed log may end inside a record, and keepalives report only the end of the record before it.
@@ -88,7 +88,8 @@ impl PostgresStream {
         let (tables, mark, tail) = Default::default();
         Ok(PostgresStream {
             open: None,
-            arrivals: HeldArrivals::default(),
+            written: WrittenRows::default(),
+            repair: None,
             micros: host().clock.wall().0 * 1000,
             xmin: (None, Monotonic(0)),
             server,
@@ -118,9 +119,10 @@ impl PostgresStream {
         match message {
             Message::Begin { xid, committed_us } => return self.begin(lsn, xid, committed_us).await.map(Some),
             Message::Commit { end } => {
-                self.arrivals.release_all();
-                let Some(open) = &mut self.open else { return Ok(Some(self.commit(end))) };
-                open.end = Some(end);
+                self.mark = Mark { lsn: end, number: 0 };
+                self.written = WrittenRows::default();
+                self.place.complete(end, self.open.take().map(|open| open.xid), self.micros);
+                return Ok(Some(Event::Commit { micros: self.micros }));
             }
             Message::Origin { name, lsn } => {
                 self.open.iter_mut().for_each(|open| open.upstream = Some((name.into(), lsn)))
@@ -143,7 +145,7 @@ impl PostgresStream {
     }
 
     async fn begin(&mut self, lsn: u64, xid: u32, micros: i64) -> Done<Event> {
-        self.open = Some(Open { xid, upstream: None, awaited_until: None, end: None });
+        self.open = Some(Open { xid, upstream: None, awaited_until: None });
         (self.mark, self.micros) = (Mark { lsn, number: 0 }, micros);
         if !self.server.settings.xmin_interval.is_zero() {
             Box::pin(self.read_xmin()).await?;
@@ -152,21 +154,10 @@ impl PostgresStream {
         Ok(Event::Begin { transaction: Transaction { origin: 0, number: xid.into() }, id, micros })
     }
 
-    fn commit(&mut self, end: u64) -> Event {
-        self.mark = Mark { lsn: end, number: 0 };
-        self.place.complete(end, self.open.take().map(|open| open.xid), self.micros);
-        Event::Commit { micros: self.micros }
-    }
-
-    /// Returns an event that precedes the next message. Released rows count as further changes at the last position.
-    fn due_event(&mut self) -> Option<Event> {
-        while let Some(insert) = self.arrivals.next_released() {
-            if self.pass(Step::Insert, self.mark.lsn, 1) {
-                return Some(Event::Change(insert));
-            }
-        }
-        let end = self.open.as_ref()?.end?;
-        Some(self.commit(end))
+    /// A repair counts as a further change at the position of the change before it.
+    fn take_repair(&mut self) -> Option<Event> {
+        let create = self.repair.take()?;
+        self.pass(Step::Insert, self.mark.lsn, 1).then_some(Event::Change(create))
     }
 
     /// The server sends a transaction when its commit is in the log. Other sessions see it later, with a synchronous
@@ -190,7 +181,7 @@ impl PostgresStream {
         let earlier = self.tables.described(relation.oid);
         self.tables.learn(relation, &mut self.connection, &self.server).await?;
         if let Some(earlier) = earlier.filter(|earlier| self.tables.described(relation.oid).as_ref() != Some(earlier)) {
-            self.arrivals.release_table(&earlier.id);
+            self.written.forget_table(&earlier.id);
         }
         Ok(())
     }
@@ -237,8 +228,10 @@ impl PostgresStream {
             Box::pin(table.refresh(new, &mut self.connection, &self.server)).await?;
         }
         let change = table.change(operation, old, new, &self.server)?;
-        let change = if table.shares_keys { self.arrivals.admit(change) } else { Some(change) };
-        Ok(change.filter(|_| is_new).map(Event::Change))
+        if table.shares_keys {
+            self.repair = self.written.note(&change);
+        }
+        Ok(is_new.then_some(Event::Change(change)))
     }
 
     fn truncate(&mut self, lsn: u64, oids: &[u32]) -> Done<Option<Event>> {
@@ -246,7 +239,7 @@ impl PostgresStream {
         for oid in oids {
             tables.extend(self.tables.get(*oid)?.map(|logged| logged.table()));
         }
-        tables.iter().for_each(|table| drop(self.arrivals.take_table(&table.id)));
+        tables.iter().for_each(|table| self.written.forget_table(&table.id));
         Ok((!tables.is_empty() && self.pass(Step::Truncate, lsn, tables.len())).then_some(Event::Truncate(tables)))
     }
 
@@ -259,7 +252,7 @@ impl PostgresStream {
 
 impl Stream for PostgresStream {
     async fn next(&mut self, mut wait: Duration) -> Done<Option<Event>> {
-        if let Some(event) = self.due_event() {
+        if let Some(event) = self.take_repair() {
             return Ok(Some(event));
         }
         for _ in 0..READS_MAX {
@@ -270,7 +263,7 @@ impl Stream for PostgresStream {
                     }
                     Received::Data { lsn, message } => {
                         let event = self.event(lsn, pgoutput::decode(&message)?).await?;
-                        if let Some(event) = event.or_else(|| self.due_event()) {
+                        if let Some(event) = event.or_else(|| self.take_repair()) {
                             return Ok(Some(event));
                         }
                     }
