@@ -109,7 +109,7 @@ mod tests {
     use super::*;
     use std::sync::Arc;
 
-    /// A row is its key and its value.
+    /// A row is its key and its value. No two rows have one value.
     type Pair = [i32; 2];
 
     fn apply(topic: &mut BTreeMap<i64, i64>, change: &Change) {
@@ -120,11 +120,11 @@ mod tests {
 
     /// Runs a transaction on the rows 0 and 1. Each step deletes, inserts or updates one of three rows.
     fn check(table: &Arc<Table>, steps: [usize; 4]) {
-        let mut rows: [Option<Pair>; 3] = [Some([0, 0]), Some([1, 1]), None];
-        let (mut written, mut topic) = (WrittenRows::default(), BTreeMap::from([(0, 0), (1, 1)]));
+        let mut rows: [Option<Pair>; 3] = [Some([0, 0]), Some([1, 2]), None];
+        let (mut written, mut topic) = (WrittenRows::default(), BTreeMap::from([(0, 0), (1, 2)]));
         for step in steps {
             let (at, key) = (step % 3, (step / 3) as i32);
-            let after = (key < 3).then(|| [key, rows[at].map_or(0, |[_, value]| 1 - value)]);
+            let after = (key < 3).then(|| [key, rows[at].map_or(2 * at as i32, |[_, value]| value ^ 1)]);
             let before = std::mem::replace(&mut rows[at], after);
             let [before, after] = [before, after].map(|row| row.map(|row| row.map(Value::Int32).to_vec()));
             let change =
