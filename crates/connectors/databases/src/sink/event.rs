@@ -12,6 +12,7 @@ use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
 const COORDINATES: [&str; 3] = ["__connect_topic", "__connect_partition", "__connect_offset"];
+const ENVELOPE: &str = ".Envelope";
 const NO_SCHEMA: &str = "has no schema. Use a converter with schemas, such as Avro or JSON with schemas.enable=true";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -47,6 +48,8 @@ enum Lineage {
 pub(super) struct Event<'a> {
     pub(super) operation: Operation,
     pub(super) gaps: Gaps,
+    /// The id of the source's transaction. Only PostgreSQL's envelopes have it, and a snapshot's rows belong to none.
+    pub(super) transaction: Option<i64>,
     record: &'a Record,
     /// The table's name if it depends on more than the topic.
     table: Option<TableName>,
@@ -99,8 +102,8 @@ impl<'a> Event<'a> {
     /// Returns None for a record that the options skip.
     pub(super) fn of(options: &Options, offset: i64, record: &'a Record) -> Result<Option<Event<'a>>, BadRecord> {
         let value = record.value.schema.as_ref().map(|schema| (schema, &record.value.value));
-        let name = value.and_then(|(schema, _)| schema.name.as_deref()).unwrap_or_default();
-        let code = value.filter(|_| name.ends_with(".Envelope")).and_then(|value| field(value, "op")?.1.as_str());
+        let name = schema_name(record);
+        let code = value.filter(|_| name.ends_with(ENVELOPE)).and_then(|value| field(value, "op")?.1.as_str());
         let part = |name| value.and_then(|value| field(value, name));
         let (operation, row) = match code {
             None if record.value.is_null() => (Operation::Delete, None),
@@ -144,7 +147,8 @@ impl<'a> Event<'a> {
             _ if is_debezium => Lineage::Debezium,
             _ => Lineage::Plain,
         };
-        Ok(Some(Event { operation, gaps: gaps(record, code, lineage), record, table, key, row, lineage }))
+        let transaction = source.filter(|_| code != Some("r")).and_then(|source| field(source, "txId")?.1.as_i64());
+        Ok(Some(Event { operation, gaps: gaps(record, code, lineage), transaction, record, table, key, row, lineage }))
     }
 
     pub(super) fn signature(&self) -> Signature {
@@ -162,6 +166,10 @@ impl<'a> Event<'a> {
             && self.key_schema() == signature.key.as_ref()
             && (&self.record.topic, &self.table, self.lineage)
                 == (&signature.topic, &signature.table, signature.lineage)
+    }
+
+    pub(super) fn partition(&self) -> i32 {
+        self.record.partition.unwrap_or(0)
     }
 
     fn key_schema(&self) -> Option<&Arc<Schema>> {
@@ -280,6 +288,15 @@ impl<'a> Event<'a> {
         }
         .unwrap_or(&Value::Null)
     }
+}
+
+/// Returns whether a record's schema has a name of Debezium's, with or without its envelope.
+pub(super) fn is_named_by_debezium(record: &Record) -> bool {
+    [ENVELOPE, ".Value"].iter().any(|end| schema_name(record).ends_with(end))
+}
+
+fn schema_name(record: &Record) -> &str {
+    record.value.schema.as_ref().and_then(|schema| schema.name.as_deref()).unwrap_or_default()
 }
 
 fn gaps(record: &Record, code: Option<&str>, lineage: Lineage) -> Gaps {

@@ -5,6 +5,7 @@
 
 mod messages;
 mod place;
+mod shared_keys;
 mod tables;
 
 pub(super) use messages::Messages;
@@ -15,10 +16,11 @@ use super::server::{CLOCK_US, LOG_END, Server, Stamp, VERSION_14, literal, quote
 use super::settings::FlushMode;
 use super::wire::pgoutput::{self, Message, Relation, Tuple};
 use super::wire::{Connection, Received, Replication, Status};
-use crate::changes::{Event, Offset, Operation, Origin, Position, Stream, TableId, Transaction};
+use crate::changes::{Change, Event, Offset, Operation, Origin, Position, Stream, TableId, Transaction};
 use ottla_connector::{Done, host};
 use ottla_host::Monotonic;
 use place::{Mark, Step};
+use shared_keys::WrittenRows;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::Tables;
@@ -40,6 +42,9 @@ pub(crate) struct PostgresStream {
     connection: Connection,
     messages: Arc<Messages>,
     tables: Tables,
+    written: WrittenRows,
+    /// The create that follows the last change, for a row that has shared its key.
+    repair: Option<Change>,
     place: Place,
     open: Option<Open>,
     /// The last event, or the last message that was dropped.
@@ -83,6 +88,8 @@ impl PostgresStream {
         let (tables, mark, tail) = Default::default();
         Ok(PostgresStream {
             open: None,
+            written: WrittenRows::default(),
+            repair: None,
             micros: host().clock.wall().0 * 1000,
             xmin: (None, Monotonic(0)),
             server,
@@ -113,6 +120,7 @@ impl PostgresStream {
             Message::Begin { xid, committed_us } => return self.begin(lsn, xid, committed_us).await.map(Some),
             Message::Commit { end } => {
                 self.mark = Mark { lsn: end, number: 0 };
+                self.written = WrittenRows::default();
                 self.place.complete(end, self.open.take().map(|open| open.xid), self.micros);
                 return Ok(Some(Event::Commit { micros: self.micros }));
             }
@@ -146,6 +154,12 @@ impl PostgresStream {
         Ok(Event::Begin { transaction: Transaction { origin: 0, number: xid.into() }, id, micros })
     }
 
+    /// A repair counts as a further change at the position of the change before it.
+    fn take_repair(&mut self) -> Option<Event> {
+        let create = self.repair.take()?;
+        self.pass(Step::Insert, self.mark.lsn, 1).then_some(Event::Change(create))
+    }
+
     /// The server sends a transaction when its commit is in the log. Other sessions see it later, with a synchronous
     /// standby much later. Until then the catalogue lacks the keys, types and defaults that the transaction has made.
     async fn learn(&mut self, relation: &Relation<'_>) -> Done {
@@ -164,7 +178,12 @@ impl PostgresStream {
                 host.sleep(COMMIT_POLL).await;
             }
         }
-        self.tables.learn(relation, &mut self.connection, &self.server).await
+        let earlier = self.tables.described(relation.oid);
+        self.tables.learn(relation, &mut self.connection, &self.server).await?;
+        if let Some(earlier) = earlier.filter(|earlier| self.tables.described(relation.oid).as_ref() != Some(earlier)) {
+            self.written.forget_table(&earlier.id);
+        }
+        Ok(())
     }
 
     async fn read_xmin(&mut self) -> Done {
@@ -203,11 +222,16 @@ impl PostgresStream {
             Operation::Delete => Step::Delete,
         };
         let is_new = self.pass(step, lsn, 1);
-        let (Some(table), true, [old, new]) = (self.tables.get(oid)?, is_new, rows) else { return Ok(None) };
+        let Some(table) = self.tables.get(oid)?.filter(|table| is_new || table.shares_keys) else { return Ok(None) };
+        let [old, new] = rows;
         if let Some(new) = new.as_ref().filter(|new| table.lacks_label(new)) {
             Box::pin(table.refresh(new, &mut self.connection, &self.server)).await?;
         }
-        Ok(Some(Event::Change(table.change(operation, old, new, &self.server)?)))
+        let change = table.change(operation, old, new, &self.server)?;
+        if table.shares_keys {
+            self.repair = self.written.note(&change);
+        }
+        Ok(is_new.then_some(Event::Change(change)))
     }
 
     fn truncate(&mut self, lsn: u64, oids: &[u32]) -> Done<Option<Event>> {
@@ -215,6 +239,7 @@ impl PostgresStream {
         for oid in oids {
             tables.extend(self.tables.get(*oid)?.map(|logged| logged.table()));
         }
+        tables.iter().for_each(|table| self.written.forget_table(&table.id));
         Ok((!tables.is_empty() && self.pass(Step::Truncate, lsn, tables.len())).then_some(Event::Truncate(tables)))
     }
 
@@ -227,6 +252,9 @@ impl PostgresStream {
 
 impl Stream for PostgresStream {
     async fn next(&mut self, mut wait: Duration) -> Done<Option<Event>> {
+        if let Some(event) = self.take_repair() {
+            return Ok(Some(event));
+        }
         for _ in 0..READS_MAX {
             while let Some(received) = self.replication.buffered(&[(UNDEFINED_OBJECT, OLDER_SLOT)])? {
                 match received {
@@ -234,7 +262,8 @@ impl Stream for PostgresStream {
                         self.keepalive(lsn, sent_us, wants_reply).await?
                     }
                     Received::Data { lsn, message } => {
-                        if let Some(event) = self.event(lsn, pgoutput::decode(&message)?).await? {
+                        let event = self.event(lsn, pgoutput::decode(&message)?).await?;
+                        if let Some(event) = event.or_else(|| self.take_repair()) {
                             return Ok(Some(event));
                         }
                     }
