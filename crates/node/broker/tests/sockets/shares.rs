@@ -103,8 +103,11 @@ impl Queue {
         for word in words.split(' ').map(|word| Some(word.as_bytes())) {
             builder.append(&NewRecord { timestamp, key: word, value: word, headers: &[] }).expect("it fits");
         }
-        let batch = builder.finish();
-        let partition_data = vec![PartitionProduceData { index: 0, records: Some(Records::Bytes(&batch)) }];
+        self.produce_batch(&builder.finish());
+    }
+
+    fn produce_batch(&mut self, batch: &[u8]) {
+        let partition_data = vec![PartitionProduceData { index: 0, records: Some(Records::Bytes(batch)) }];
         let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
         let request = ProduceRequest { acks: -1, timeout_ms: 60_000, topic_data, ..Default::default() };
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Builds a batch of dead letters. Headers name the record; its key and value are copied on request.
+//! Builds a batch of dead letters. Headers name the record; its key, value and own headers are copied on request.
 
 use super::RECORDS_MAX;
 use crate::partitions::reads;
@@ -6,7 +6,7 @@ use crate::shares::reader::{Downloaded, LoadedRecords, Reader, Stop, reading};
 use crate::shares::services::Services;
 use ottla_replica::{Partition, ReadLimit};
 use ottla_share::{DeadLetters, Reason, Source};
-use ottla_wire::batch::{BatchBuilder, HEADER_SIZE, Header, NewRecord};
+use ottla_wire::batch::{BatchBuilder, HEADER_SIZE, Header, NewRecord, Record};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,9 +14,8 @@ use std::sync::Arc;
 
 /// A batch takes no further letter at this size.
 const BATCH_BYTES: usize = 1 << 20;
-/// Upper bounds of the bytes that encode the lengths and deltas of a record, and the lengths of a header.
+/// Upper bound of the bytes that encode the lengths and deltas of a record.
 const RECORD_OVERHEAD: usize = 26;
-const HEADER_OVERHEAD: usize = 4;
 
 /// The share partition whose records become letters.
 pub(super) struct Origin<'a> {
@@ -33,19 +32,64 @@ pub(super) struct Composed {
     pub(super) covered: Vec<Range<Offset>>,
 }
 
-/// The key and the value of a record.
+/// The key, the value and the headers of a record.
 #[derive(Default)]
 struct Content {
     key: Option<Vec<u8>>,
     value: Option<Vec<u8>>,
+    headers: CopiedHeaders,
     /// Its transaction is open or aborted.
     is_uncommitted: bool,
 }
 
 impl Content {
     fn size(&self) -> usize {
-        self.key.as_ref().map_or(0, Vec::len) + self.value.as_ref().map_or(0, Vec::len)
+        self.key.as_ref().map_or(0, Vec::len) + self.value.as_ref().map_or(0, Vec::len) + self.headers.size()
     }
+
+    /// Returns what fits into `room` bytes: everything, the key and the value, or nothing.
+    fn cut_to(mut self, room: usize) -> Content {
+        if self.size() > room {
+            self.headers = CopiedHeaders::default();
+        }
+        if self.size() > room { Content::default() } else { self }
+    }
+}
+
+/// The headers of a record in one buffer, because a batch may have millions.
+#[derive(Default)]
+struct CopiedHeaders {
+    bytes: Vec<u8>,
+    /// The lengths of each key and value.
+    lengths: Vec<(u32, Option<u32>)>,
+}
+
+impl CopiedHeaders {
+    fn of(record: &Record<'_>) -> CopiedHeaders {
+        let mut copied = CopiedHeaders::default();
+        for Header { key, value } in record.headers.iter() {
+            copied.bytes.extend_from_slice(key);
+            copied.bytes.extend_from_slice(value.unwrap_or_default());
+            copied.lengths.push((key.len() as u32, value.map(|value| value.len() as u32)));
+        }
+        copied
+    }
+
+    fn size(&self) -> usize {
+        self.iter().map(encoded_size).sum()
+    }
+
+    fn iter(&self) -> impl Iterator<Item = Header<'_>> {
+        let mut rest = &self.bytes[..];
+        let mut take = move |length: u32| rest.split_off(..length as usize).unwrap_or_default();
+        self.lengths.iter().map(move |(key, value)| Header { key: take(*key), value: value.map(&mut take) })
+    }
+}
+
+/// Returns an upper bound of the bytes of a header in a record. Two bytes encode a length below 8192, and five any other.
+fn encoded_size(header: Header<'_>) -> usize {
+    let with_length = |bytes: &[u8]| bytes.len() + if bytes.len() < 8192 { 2 } else { 5 };
+    with_length(header.key) + with_length(header.value.unwrap_or_default())
 }
 
 /// The records of the last batch that was read, from the wanted offset on.
@@ -71,15 +115,16 @@ impl Origin<'_> {
         for (letters, offset) in all.take(RECORDS_MAX).collect::<Vec<_>>() {
             let content = if copies { self.copy(&mut read, offset).await? } else { None };
             let texts = self.headers(letters, offset, content.as_ref());
-            let bare = RECORD_OVERHEAD
-                + texts.iter().map(|(key, text)| key.len() + text.len() + HEADER_OVERHEAD).sum::<usize>();
-            let content =
-                content.filter(|content| HEADER_SIZE + bare + content.size() <= bytes_max).unwrap_or_default();
+            let added =
+                texts.each_ref().map(|(key, text)| Header { key: key.as_bytes(), value: Some(text.as_bytes()) });
+            let bare = RECORD_OVERHEAD + added.into_iter().map(encoded_size).sum::<usize>();
+            let content = content.unwrap_or_default().cut_to(bytes_max.saturating_sub(HEADER_SIZE + bare));
             if count > 0 && builder.size() + bare + content.size() > bytes_max.min(BATCH_BYTES) {
                 break;
             }
-            let headers =
-                texts.each_ref().map(|(key, text)| Header { key: key.as_bytes(), value: Some(text.as_bytes()) });
+            // The record may be a dead letter itself, and a reader may take the first header of a name.
+            let own = content.headers.iter().filter(|own| added.iter().all(|header| header.key != own.key));
+            let headers: Vec<_> = own.chain(added).collect();
             let record = NewRecord {
                 timestamp,
                 key: content.key.as_deref(),
@@ -160,6 +205,7 @@ fn copies_at(reader: &mut Reader<'_>, offset: Offset, stable: Offset) -> Option<
             let content = Content {
                 key: record.key.map(<[u8]>::to_vec),
                 value: record.value.map(<[u8]>::to_vec),
+                headers: CopiedHeaders::of(&record),
                 is_uncommitted,
             };
             read.records.insert(record.offset, content);

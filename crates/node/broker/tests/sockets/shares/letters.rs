@@ -6,7 +6,8 @@ use crate::streams_groups::add_acls;
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use ottla_wire::Records;
-use ottla_wire::batch::{Batches, ValidBatch};
+use ottla_wire::batch::{BatchBuilder, Batches, Header, NewRecord, ValidBatch};
+use ottla_wire::ids::Offset;
 
 const NAME: &str = "errors.deadletterqueue.topic.name";
 const COPY: (&str, &str) = ("errors.deadletterqueue.copy.record.enable", "true");
@@ -95,6 +96,31 @@ fn key_and_value_are_copied_unless_the_letter_would_be_too_large() {
     let expected =
         (0..200).map(|offset| letter(origin, if offset == 0 { "-=-" } else { "a=a" }, offset, 1, "rejected by client"));
     assert_eq!(queue.letters("dlq.t"), expected.collect::<Vec<_>>());
+}
+
+#[test]
+fn copy_has_the_headers_of_its_record_if_they_fit_too() {
+    let mut queue = Queue::start(&[], &[(NAME, "dlq.t"), COPY]);
+    queue.create("dlq.t", &[ENABLE, ("max.message.bytes", "1000")]);
+    let header = |key: &'static str, value: Option<&'static [u8]>| Header { key: key.as_bytes(), value };
+    let small = [header("trace", Some(b"1")), header("__dlq.errors.topic", Some(b"older")), header("trace", None)];
+    let mut batch = BatchBuilder::new(Offset(0));
+    for headers in [&small[..], &[header("large", Some(&[b'x'; 900]))]] {
+        batch
+            .append(&NewRecord { timestamp: super::now_ms(), key: None, value: Some(b"a"), headers })
+            .expect("it fits");
+    }
+    queue.produce_batch(&batch.finish());
+    let mut worker = queue.worker("one");
+    assert_eq!(worker.take(), [(0, 1, 1)]);
+    worker.finish(0, 1, REJECT);
+    queue.until_finished();
+    let origin = &format!("{}:0", queue.topic);
+    let expected = [(0, "-=a trace=1 trace=-"), (1, "-=a")];
+    assert_eq!(
+        queue.letters("dlq.t"),
+        expected.map(|(at, content)| letter(origin, content, at, 1, "rejected by client"))
+    );
 }
 
 #[test]
