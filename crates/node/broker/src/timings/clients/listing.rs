@@ -28,8 +28,8 @@ const BYTES_READ: Metric =
 
 pub(crate) fn collect(roster: &Roster, scrape: &mut Scrape<'_>) {
     let mut other_connections = 0;
-    for (labels, client) in labelled(roster) {
-        match client.labelled {
+    for (labels @ [_, id, ..], client) in labelled(roster) {
+        match client.labelled.filter(|_| roster.series.has_series(id)) {
             Some(total) => put_client(&labels, client.connections, total, scrape),
             None => other_connections += client.connections,
         }

@@ -149,7 +149,8 @@ impl Counted {
 
     fn take_from_open(&mut self, presence: &Presence, now: Monotonic) {
         let Some(report) = presence.report() else { return };
-        self.roster.series.note_open(&report.name.id);
+        self.roster.series.note_use(&report.name.id, report.since, now);
+        self.roster.series.note_open(&report.name.id, now);
         if let Some(client) = self.add(&report, now) {
             client.connections += 1;
         }
@@ -157,13 +158,13 @@ impl Counted {
 
     fn take_from_closed(&mut self, presence: &Presence, now: Monotonic) {
         let Some(report) = presence.report() else { return };
+        self.roster.series.note_use(&report.name.id, report.since, now);
         self.add(&report, now);
         self.roster.series.note_closed(&report.name.id, now);
     }
 
     /// Returns the entry that got the counts of `report`, unless that comes from a link between nodes.
     fn add(&mut self, report: &Report, now: Monotonic) -> Option<&mut roster::Client> {
-        self.roster.series.note_use(&report.name.id, now);
         if let Some(zones) = &mut self.zones {
             zones.add(report, &self.roster.series, now);
         }

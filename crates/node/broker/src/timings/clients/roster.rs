@@ -64,9 +64,8 @@ impl Roster {
         };
         client.address = report.address;
         client.traffic.seen = now;
-        if is_named && self.series.has_series(&report.name.id) {
-            client.labelled.get_or_insert_default();
-        }
+        let has_series = is_named && self.series.has_series(&report.name.id);
+        client.labelled = has_series.then(|| client.labelled.unwrap_or_default());
         for (topic, volume) in &report.topics {
             *client.labelled.as_mut().unwrap_or(&mut self.unlabelled) += *volume;
             client.traffic.add(*volume, now);

@@ -66,6 +66,38 @@ fn hour_of_short_lived_client_ids_makes_few_series_and_a_lasting_client_gets_its
     assert_eq!(flows(&counted, 3600), ["unknown produce orders (others) null 100.0"]);
 }
 
+fn connected(client_id: &str, second: u64) -> Presence {
+    let presence = Presence::default();
+    presence.introduce(Principal::user("ann"), client_id.to_owned(), [10, 0, 0, 1].into(), at(second));
+    presence
+}
+
+#[test]
+fn connected_client_displaces_the_oldest_idle_one_at_once() {
+    let mut counted = Counted::default();
+    (0..150).for_each(|number| write(&mut counted, format!("job-{number}"), number));
+    counted.take_from_open(&connected("shop", 150), at(150));
+    let has_series = ["shop", "job-0", "job-1", "job-100"].map(|id| counted.roster.series.has_series(id));
+    assert_eq!(has_series, [true, false, true, false]);
+}
+
+#[test]
+fn jobs_that_are_found_connected_make_few_series_and_delay_an_application_briefly() {
+    let mut counted = Counted::default();
+    let mut with_series = 0;
+    for second in (0..3600).step_by(15) {
+        let id = format!("job-{second}");
+        let job = connected(&id, second);
+        counted.take_from_open(&job, at(second + 3));
+        with_series += usize::from(counted.roster.series.has_series(&id));
+        counted.end_period(at(second + 3));
+        counted.take_from_closed(&job, at(second + 5));
+    }
+    assert!((100..130).contains(&with_series), "{with_series} of 240 jobs have series");
+    counted.take_from_open(&connected("shop", 3600), at(3610));
+    assert!(counted.roster.series.has_series("shop"));
+}
+
 /// Returns the counts of a broker in rack `a`.
 fn in_rack_a() -> Counted {
     let mut zones = ZoneLedger::new("a", at(0));
