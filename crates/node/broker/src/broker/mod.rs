@@ -261,7 +261,7 @@ impl Broker {
             let voters: Vec<String> = status.voters.ids().map(|id| id.to_string()).collect();
             tracing::warn!(
                 "the metadata quorum has no leader that this node knows: more than half of its controllers ({}) have to run \
-                 and reach each other. Look at their logs, and at their addresses in the settings of this node",
+                 and reach each other. The warnings about each controller, here and in its own log, name the cause",
                 if voters.is_empty() {
                     "see controller.quorum.bootstrap.servers".to_owned()
                 } else {

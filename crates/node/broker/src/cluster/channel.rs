@@ -225,7 +225,13 @@ impl ActiveController {
             () = replaced => return Attempt::Again(format!("{} is not the controller any more", connection.peer())),
         };
         match answer {
-            Ok(reply) => judged(reply),
+            Ok(reply) => {
+                if reply.body().is_ok_and(|body| R::Api::has_error(&body, ErrorCode::CLUSTER_AUTHORIZATION_FAILED)) {
+                    let refusals = self.way.control.outgoing().refusals(Toward::Controllers);
+                    refusals.warn(self.way.host.clock.monotonic(), leader, R::Api::KEY.info().name);
+                }
+                judged(reply)
+            }
             Err(CallError::Unsupported { api, .. }) => Attempt::Never(NoAnswer::Unsupported(api)),
             Err(CallError::Encode(error)) => Attempt::Never(error.into()),
             Err(error @ (CallError::Broken { .. } | CallError::Full { .. } | CallError::TimedOut { .. })) => {

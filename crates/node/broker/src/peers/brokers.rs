@@ -1,10 +1,12 @@
 //! Addresses of the other brokers, and one connection to each for infrequent requests.
 
 use crate::peers::outgoing::{Outgoing, Toward};
+use crate::peers::refusals::PeerRefusals;
 use arc_swap::ArcSwap;
 use ottla_client::{Connection, Identity};
 use ottla_host::{Host, Monotonic};
 use ottla_metadata::{BrokerConfig, Image};
+use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -22,6 +24,7 @@ pub(crate) struct Brokers {
     /// Listener that brokers use among each other.
     listener: String,
     identity: Identity,
+    refusals: Arc<PeerRefusals>,
     image: ArcSwap<Image>,
     /// Lock order: a leaf.
     connections: Mutex<BTreeMap<BrokerId, Arc<Connection>>>,
@@ -34,6 +37,7 @@ impl Brokers {
             host: host.clone(),
             listener: config.inter_broker_listener.clone(),
             identity: outgoing.identity(Toward::Brokers, format!("{}-{purpose}", config.node_id)),
+            refusals: outgoing.refusals(Toward::Brokers).clone(),
             image: ArcSwap::default(),
             connections: Mutex::default(),
         }
@@ -65,6 +69,13 @@ impl Brokers {
         let connection = Arc::new(opened.map_err(|error| error.to_string())?);
         self.connections.lock().insert(broker, connection.clone());
         Ok(connection)
+    }
+
+    /// Warns if `code`, from a response of `broker`, means that this node lacks a right on the cluster.
+    pub(crate) fn warn_if_denied(&self, broker: BrokerId, request: &str, code: ErrorCode) {
+        if code == ErrorCode::CLUSTER_AUTHORIZATION_FAILED {
+            self.refusals.warn(self.host.clock.monotonic(), broker, request);
+        }
     }
 
     /// Like [`Brokers::connection`], but None also if that takes until `deadline`.

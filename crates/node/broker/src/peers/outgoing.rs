@@ -1,17 +1,21 @@
 //! How this node secures the connections that it opens to other nodes.
 
+use super::refusals::PeerRefusals;
 use super::tls_settings::ListenerTls;
 use ottla_client::{Identity, Security, SecurityError};
 use ottla_host::Host;
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::SecurityProtocol;
 use ottla_net::tls::TlsError;
+use std::sync::Arc;
 
 /// The certificates and logins of all connections that a node opens. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Outgoing {
     brokers: Security,
     controllers: Security,
+    broker_refusals: Arc<PeerRefusals>,
+    controller_refusals: Arc<PeerRefusals>,
 }
 
 /// The target of a connection.
@@ -131,7 +135,21 @@ impl Outgoing {
     /// Reads settings that have passed [`check`].
     pub(crate) fn new(config: &BrokerConfig) -> Outgoing {
         let read = |toward| security(config, toward).expect("`check` has read the same settings at the start");
-        Outgoing { brokers: read(Toward::Brokers), controllers: read(Toward::Controllers) }
+        let refusals = |toward| Arc::new(PeerRefusals::new(&|name| setting(config, toward, name)));
+        Outgoing {
+            brokers: read(Toward::Brokers),
+            controllers: read(Toward::Controllers),
+            broker_refusals: refusals(Toward::Brokers),
+            controller_refusals: refusals(Toward::Controllers),
+        }
+    }
+
+    /// Returns where this node reports that other nodes deny its requests.
+    pub(crate) fn refusals(&self, toward: Toward) -> &Arc<PeerRefusals> {
+        match toward {
+            Toward::Brokers => &self.broker_refusals,
+            Toward::Controllers => &self.controller_refusals,
+        }
     }
 
     /// Returns how this node presents itself under a `client.id`.

@@ -7,6 +7,7 @@ use super::operations::{Done, LeaderResponse, ask_bounds, carry_out, follow};
 use super::wait::Wait;
 use super::works::Works;
 use super::{Around, Lags, request};
+use crate::peers::outgoing::Toward;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
@@ -290,6 +291,9 @@ impl Fetcher {
         for topic in &response.responses {
             for data in &topic.partitions {
                 let id = PartitionId { topic: topic.topic_id, index: PartitionIndex(data.partition_index) };
+                if data.error_code == ErrorCode::TOPIC_AUTHORIZATION_FAILED.code() {
+                    self.around.control.outgoing().refusals(Toward::Brokers).warn(now, self.leader, "Fetch");
+                }
                 let Some(effect) = self.core.step(now, id, Event::Answered(found(data))) else { continue };
                 let fetched = match effect {
                     Effect::Append { epoch, from } => Some(FetchedRecords {

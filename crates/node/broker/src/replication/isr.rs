@@ -23,6 +23,8 @@ use tokio::sync::Notify;
 
 /// Pause after a request that the controller did not settle, as in Kafka.
 const PAUSE: Duration = Duration::from_millis(50);
+/// Pause after a request that the controller has not authorized.
+const DENIED_PAUSE: Duration = Duration::from_secs(1);
 /// Maximum time that one request may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Partitions in one request.
@@ -63,8 +65,11 @@ impl IsrChanges {
             let request = request(&around, &proposed);
             let deadline = around.host.clock.monotonic() + TIMEOUT;
             let answer = controller.call(&request, deadline).await;
-            let response = answer.as_ref().ok().and_then(|reply| reply.body().ok()).filter(|body| body.error_code == 0);
-            let outcomes = response.map(|response| outcomes(&response)).unwrap_or_default();
+            let response = answer.as_ref().ok().and_then(|reply| reply.body().ok());
+            let denial = ErrorCode::CLUSTER_AUTHORIZATION_FAILED.code();
+            let pause =
+                if response.as_ref().is_some_and(|body| body.error_code == denial) { DENIED_PAUSE } else { PAUSE };
+            let outcomes = response.filter(|body| body.error_code == 0).map(|body| outcomes(&body)).unwrap_or_default();
             let mut is_settled = true;
             for (id, (partition, proposal)) in proposed {
                 let outcome = outcomes.get(&id).cloned().unwrap_or(IsrOutcome::Failed);
@@ -73,7 +78,7 @@ impl IsrChanges {
                 partition.isr_answered(&proposal, outcome);
             }
             if !is_settled {
-                around.host.tasks.sleep_until(around.host.clock.monotonic() + PAUSE).await;
+                around.host.tasks.sleep_until(around.host.clock.monotonic() + pause).await;
             }
         }
     }

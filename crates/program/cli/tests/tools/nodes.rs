@@ -210,3 +210,33 @@ fn a_cluster_goes_on_without_a_node_and_says_what_is_wrong_with_it() {
     assert!(added.starts_with("Added controller 3"), "{added}");
     cluster.until_safe_to_stop(0, |said| said == SAFE);
 }
+
+#[test]
+fn controllers_that_are_no_super_users_name_the_principal_and_the_setting_on_both_sides() {
+    let data = tempfile::tempdir().unwrap();
+    let ports = ReservedPorts::new(2);
+    let voters = format!("controller.quorum.voters=0@{},1@{}", ports.address(0), ports.address(1));
+    let start = |id: u16| {
+        let path = |suffix: &str| data.path().join(format!("{id}{suffix}"));
+        let settings = format!(
+            "process.roles=controller\nnode.id={id}\n{voters}\nlisteners=CONTROLLER://{}\ncontroller.listener.names=CONTROLLER\n\
+             log.dirs={}\nottla.http.listener=\nsuper.users=User:admin\n\
+             authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            ports.address(id),
+            path("").display()
+        );
+        fs::write(path(".properties"), settings).unwrap();
+        let mut format = ottla(&["storage", "format", "--cluster-id", "AAAAAAAAAAAAAAAAAAAAAQ", "--config"]);
+        assert!(format.arg(path(".properties")).output().unwrap().status.success());
+        let log = File::create(path(".log")).unwrap();
+        Node(ottla(&["server", "--config"]).arg(path(".properties")).stderr(log).spawn().unwrap())
+    };
+    let _nodes = [start(0), start(1)];
+    let log = || fs::read_to_string(data.path().join("0.log")).unwrap();
+    let expected = ["User:ANONYMOUS from 127.0.0.1 is refused as a node", "add User:ANONYMOUS to super.users"];
+    let since = Instant::now();
+    while !expected.iter().all(|text| log().contains(text)) {
+        assert!(since.elapsed() < PATIENCE, "{}", log());
+        sleep(Duration::from_millis(100));
+    }
+}

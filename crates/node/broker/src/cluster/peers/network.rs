@@ -4,9 +4,10 @@
 use super::super::control::Control;
 use super::vote::Ballot;
 use super::{Edge, Unheard, begin_quorum_epoch, end_quorum_epoch, fetch, fetch_snapshot, update_raft_voter, vote};
+use crate::peers::outgoing::Toward;
 use bytes::Bytes;
 use ottla_client::{CallError, Connection, Identity, OpenError};
-use ottla_host::{Host, Monotonic};
+use ottla_host::{Backoff, Host, Monotonic};
 use ottla_raft::state::event::{Answer, Body, Refusal, Request};
 use ottla_raft::{Call, Destination, Peers, Reply};
 use ottla_wire::ids::{BrokerId, LeaderEpoch};
@@ -43,12 +44,19 @@ struct Line {
     failing: Option<Monotonic>,
     /// Whether that was logged.
     is_told: bool,
+    /// Whether the last warning was about a denial.
+    is_denied: bool,
+    /// Requests in a row that the node has rejected.
+    rejections: u32,
     /// Whether it was logged that the node belongs to another cluster.
     is_foreign: bool,
 }
 
 /// Delay before a warning, because nodes that start or stop together are briefly unreachable.
 const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Pauses after a rejection, which lasts until an operator acts or the node has loaded its ACLs.
+const REJECTED_PAUSE: Backoff = Backoff::up_to(Duration::from_millis(20), Duration::from_secs(1));
 
 /// Why a request got no response.
 #[derive(Debug, thiserror::Error)]
@@ -72,12 +80,21 @@ impl From<DecodeError> for Failure {
 }
 
 impl Failure {
-    fn remedy(&self) -> &'static str {
-        if matches!(self, Failure::Open(OpenError::Encrypt { .. } | OpenError::Login { .. })) {
-            "compare the ssl.* and sasl.* settings of both nodes for the controllers' listener"
-        } else {
-            "start it, or correct its address if it listens elsewhere"
-        }
+    /// Returns whether the node has not authorized the request. Until it has loaded its ACLs, it sends UNKNOWN_SERVER_ERROR.
+    fn is_denial(&self) -> bool {
+        matches!(
+            self,
+            Failure::Unheard(Unheard::Code(ErrorCode::CLUSTER_AUTHORIZATION_FAILED | ErrorCode::UNKNOWN_SERVER_ERROR))
+        )
+    }
+
+    fn is_of_login(&self) -> bool {
+        matches!(self, Failure::Open(OpenError::Encrypt { .. } | OpenError::Login { .. }))
+    }
+
+    /// Returns whether the node runs, and does not accept this one.
+    fn is_rejection(&self) -> bool {
+        self.is_denial() || self.is_of_login() || matches!(self, Failure::OtherCluster)
     }
 
     /// Returns whether the connection was refused.
@@ -118,6 +135,9 @@ impl Peers for Network {
                     if failure.is_refused() {
                         shared.control.has_disconnected(to.id);
                         call.refused();
+                    } else if failure.is_rejection() {
+                        // Raft sends the node no further request until `call` is dropped.
+                        shared.host.sleep(shared.next_pause(to.id)).await;
                     }
                 }
             }
@@ -251,6 +271,7 @@ impl Shared {
         self.control.membership.set_astray(false);
         let mut line = self.state(to.id);
         (line.failing, line.is_foreign) = (None, false);
+        line.rejections = 0;
         if std::mem::take(&mut line.is_told) {
             tracing::info!("controller {} can be reached again", name(to));
         }
@@ -267,12 +288,17 @@ impl Shared {
         let is_known = is_foreign && lines.values().any(|line| line.is_foreign);
         let line = lines.entry(to.id).or_default();
         let since = *line.failing.get_or_insert(now);
+        // A node that was down at first and refuses this one now needs another remedy.
+        if failure.is_denial() && !line.is_denied {
+            line.is_told = false;
+        }
         let is_lasting = is_foreign || now.since(since) >= PATIENCE;
         // When a whole cluster stops, the last nodes miss the first ones. A hand-over that fails has its own warning.
         if line.is_told || is_known || !is_lasting || self.control.membership.is_leaving() {
             return;
         }
         (line.is_told, line.is_foreign) = (true, is_foreign);
+        line.is_denied = failure.is_denial();
         drop(lines);
         let name = name(to);
         if is_foreign {
@@ -281,12 +307,27 @@ impl Shared {
                 "controller {name} belongs to another cluster than this node, whose meta.properties has cluster.id={own}: \
                  correct controller.quorum.voters or controller.quorum.bootstrap.servers, or use a directory of that cluster"
             );
-        } else {
+        } else if failure.is_denial() {
             tracing::warn!(
-                "controller {name} cannot be reached for the metadata quorum: {failure}; {}",
-                failure.remedy()
+                "controller {name} refuses this node in the metadata quorum: {failure}. With an authorizer, a controller admits \
+                 only super users until the quorum has loaded the ACLs: {}",
+                self.control.outgoing().refusals(Toward::Controllers).remedy()
             );
+        } else {
+            let remedy = if failure.is_of_login() {
+                "compare the ssl.* and sasl.* settings of both nodes for the controllers' listener"
+            } else {
+                "start it, or correct its address if it listens elsewhere"
+            };
+            tracing::warn!("controller {name} cannot be reached for the metadata quorum: {failure}; {remedy}");
         }
+    }
+
+    /// Counts a rejection, and returns the pause after it. That ends before raft gives the request up.
+    fn next_pause(&self, node: BrokerId) -> Duration {
+        let mut line = self.state(node);
+        line.rejections = line.rejections.saturating_add(1);
+        REJECTED_PAUSE.after(line.rejections).min(self.timeout / 2)
     }
 
     fn state(&self, node: BrokerId) -> MappedMutexGuard<'_, Line> {

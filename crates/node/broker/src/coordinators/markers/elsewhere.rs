@@ -25,6 +25,7 @@ pub(super) async fn write(
         tracing::debug!(%broker, reason, "a broker is not told of the end of a transaction; it is tried again");
         BTreeMap::new()
     });
+    codes.values().for_each(|code| brokers.warn_if_denied(broker, "WriteTxnMarkers", *code));
     let outcome = |partition: &TopicPartition| match codes.get(&(&*partition.0, partition.1)) {
         Some(&ErrorCode::NONE) => Ok(()),
         Some(code) => Err(Unmarked::Elsewhere(*code)),

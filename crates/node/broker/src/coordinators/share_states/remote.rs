@@ -55,7 +55,8 @@ impl Remote {
         if self.enqueue(broker, Waiting { key, operation, reply }) {
             self.host.tasks.spawn("share state sender", Box::pin(self.clone().send_all(broker)));
         }
-        answer.await.unwrap_or_else(|_| Err(ErrorCode::COORDINATOR_NOT_AVAILABLE.into()))
+        let answer = answer.await.unwrap_or_else(|_| Err(ErrorCode::COORDINATOR_NOT_AVAILABLE.into()));
+        answer.inspect_err(|error| self.brokers.warn_if_denied(broker, "requests for share group state", error.code))
     }
 
     /// Returns whether the broker needs a sender task.

@@ -22,6 +22,7 @@ pub(super) async fn add(own: &Coordinators, coordinator: BrokerId, add: &Add, ve
             return Err(Refused::Unavailable.into());
         }
     };
+    own.brokers.warn_if_denied(coordinator, "AddPartitionsToTxn", code);
     if code == ErrorCode::NONE { Ok(()) } else { Err(Fault::of_code(code)) }
 }
 

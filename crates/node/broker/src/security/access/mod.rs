@@ -134,6 +134,7 @@ impl Access {
             true => tracing::debug!(target: LOGGER, "{decision}"),
             false => {
                 self.log_denial(decision);
+                self.warn_of_node(caller, operation, "or allow it ClusterAction on the cluster");
                 self.audit_denial(caller, operation, resource, decision.reason());
             }
         })
@@ -256,6 +257,11 @@ impl Access {
                 image = self.cluster.image();
                 authorizer.decide(image.acls(), &asker, operation, resource)
             } else {
+                self.warn_of_node(
+                    caller,
+                    operation,
+                    "because ACLs count only once the quorum has formed and loaded them",
+                );
                 self.audit_denial(
                     caller,
                     operation,
@@ -286,6 +292,22 @@ impl Access {
             is_loaded.store(true, Ordering::Relaxed);
         }
         is_loaded.load(Ordering::Relaxed)
+    }
+
+    /// Logs the denial of an operation that only nodes need. `addition` ends the advice.
+    #[cold]
+    fn warn_of_node(&self, caller: &impl Caller, operation: Operation, addition: &str) {
+        if operation != Operation::ClusterAction {
+            return;
+        }
+        let line = format!(
+            "{} from {} is refused as a node of this cluster. If it is one, add that principal to super.users, {addition}",
+            caller.principal().as_str().escape_debug(),
+            caller.ip().to_canonical()
+        );
+        if self.denials.lock().is_news(self.cluster.host.clock.monotonic(), &line) {
+            tracing::warn!("{line}");
+        }
     }
 
     #[cold]
