@@ -11,7 +11,7 @@ use crate::compact::{CleanedSegment, OutputChain, remove_leftovers};
 use crate::dir::journal::{Awaited, Kind};
 use crate::dir::names::{CLEANED, LEADER_EPOCHS, SWAP};
 use crate::epochs::Epochs;
-use crate::producers::{Facts, Producers, changes_cluster};
+use crate::producers::{Facts, ProducerExpiry, Producers, changes_cluster};
 use crate::stray;
 use crate::view::View;
 use ottla_host::WallClock;
@@ -43,6 +43,8 @@ pub struct NewCopy {
     finished: Vec<CleanedSegment>,
     epochs: Epochs,
     producers: Producers,
+    /// As of the beginning of the copy.
+    expiry: ProducerExpiry,
     /// Keeps the journal from replaying entries of the former log into the new files.
     announced: Option<Awaited>,
 }
@@ -84,6 +86,7 @@ impl NewCopy {
             self.push(&bytes, &BatchHeader::read(&bytes).map_err(FollowError::from)?, facts)?;
         }
         self.producers.replicated(watermark.0);
+        self.producers.forget_history(records, self.expiry);
         let is_complete = self.end() >= watermark;
         if is_complete {
             self.finished = self.output.finish()?;
@@ -131,6 +134,7 @@ impl Log {
             finished: Vec::new(),
             epochs: Epochs::default(),
             producers: Producers::default(),
+            expiry: self.producer_expiry(now),
             announced: self.journal().map(|journal| journal.await_newest()),
         })
     }

@@ -1,12 +1,14 @@
 //! The state of a log's idempotent and transactional producers (KIP-98, KIP-360, KIP-890).
 
 mod check;
+mod history;
 mod recall;
 pub(crate) mod snapshot;
 mod verify;
 
 pub(crate) use check::{Facts, Verdict};
 pub use check::{Origin, Refusal};
+pub(crate) use history::ProducerExpiry;
 pub use verify::{FirstBatch, Guard};
 
 use crate::segment::aborted::AbortedTransaction;

@@ -92,6 +92,9 @@ impl Partition {
                 || self.clock.monotonic(),
                 || writer.log.append_as_follower(fetched.epoch, self.clock.wall(), &fetched.batches),
             );
+            if writer.is_copy || fetched.from < fetched.watermark {
+                writer.log.forget_history(&fetched.batches, self.clock.wall());
+            }
             self.leave_aside(writer);
             self.waiting.tell(Change::Grown);
             if writer.replica.leader().is_some() && !self.context.durable {
