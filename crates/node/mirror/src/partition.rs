@@ -27,6 +27,7 @@ use ottla_host::planted::{self, Bug};
 use ottla_metadata::mirror::EPOCH_JUMP;
 use ottla_wire::batch::{BatchHeader, HEADER_SIZE, StoredBatches};
 use ottla_wire::ids::{LeaderEpoch, Offset};
+use std::ops::Range;
 
 /// Times that a damaged batch is fetched again.
 const DAMAGE_RETRIES: u32 = 3;
@@ -85,6 +86,8 @@ pub struct Follower {
     failed_on: Option<Route>,
     /// Our last batch, until the source has shown the same.
     comparing: Option<[u8; HEADER_SIZE]>,
+    /// The offsets at which the source must have no batch. A compacted source lacks our last epochs if they were superseded there.
+    superseded: Option<Range<Offset>>,
     /// The last response under this route, once the logs agree.
     source: Option<SourceLog>,
     /// The logs have agreed in this epoch, which uses up a recovery.
@@ -112,6 +115,7 @@ impl Follower {
             failure: None,
             failed_on: None,
             comparing: None,
+            superseded: None,
             source: None,
             has_agreed: false,
             is_stale: false,
@@ -238,23 +242,40 @@ impl Follower {
         if (1..EPOCH_JUMP / 2).contains(&ahead) {
             return self.source_went_back();
         }
-        if let Some(parting) = parting.filter(|parting| parting.common_end < log.end) {
+        let parting = parting.filter(|parting| parting.common_end < log.end);
+        // Only an earlier epoch of the source's own cluster can have ended there.
+        let is_earlier = (-EPOCH_JUMP / 2..0).contains(&ahead);
+        let may_be_superseded =
+            |parting: &Parting| self.rules.tombstone_time.is_some() && is_earlier && parting.source_end >= log.end;
+        self.superseded = parting.filter(may_be_superseded).map(|it| it.common_end.max(log.start)..it.source_end);
+        if let Some(parting) = parting.filter(|_| self.superseded.is_none()) {
             // No leader loses records within its own epoch.
             let has_shrunk = parting.epoch == route.epoch && log.last_epoch == Some(route.epoch);
             if has_shrunk && self.rules.topic_id.is_none() {
                 return self.fail(Failure::Recreated);
             }
-            if !has_records || self.rules.always_truncates || (self.rules.recovers && !self.has_agreed) {
-                return Step::Truncate(parting.common_end);
-            }
-            return self.fail(Failure::Diverged { from: parting.common_end.max(log.start), end: log.end });
+            return self.diverged(log, parting.common_end);
         }
         let is_old = |kept| last.is_some_and(|last| last.age > kept);
         self.is_stale |=
             self.lag.age(self.began_at, log.watermark).is_none() && self.rules.tombstone_time.is_some_and(is_old);
         let header = last.map(|last| last.header).filter(|header| BatchHeader::read(header).is_ok());
-        self.comparing = header.filter(|_| has_records && !self.skips_checks());
+        self.comparing = header.filter(|_| has_records && self.superseded.is_none() && !self.skips_checks());
         Step::Fetch(self.position(log))
+    }
+
+    /// The source has never had our records from `from` on.
+    fn diverged(&mut self, log: &Log, from: Offset) -> Step {
+        if log.start == log.end || self.rules.always_truncates || (self.rules.recovers && !self.has_agreed) {
+            return Step::Truncate(from);
+        }
+        self.fail(Failure::Diverged { from: from.max(log.start), end: log.end })
+    }
+
+    /// Returns the epoch that a fetch names, so that the source checks its log against ours.
+    #[must_use]
+    pub fn fetch_epoch(&self, log: &Log) -> Option<LeaderEpoch> {
+        log.last_epoch.filter(|_| log.start < log.end && self.superseded.is_none())
     }
 
     /// The source's epoch is below that of our last batch.
@@ -269,7 +290,16 @@ impl Follower {
     }
 
     fn position(&self, log: &Log) -> Offset {
-        if self.comparing.is_some() { log.end.plus(-1) } else { log.end }
+        match &self.superseded {
+            Some(offsets) => offsets.start,
+            None if self.comparing.is_some() => log.end.plus(-1),
+            None => log.end,
+        }
+    }
+
+    /// Returns whether the next batch of the source has to show that the logs agree.
+    fn awaits_proof(&self) -> bool {
+        self.comparing.is_some() || self.superseded.is_some()
     }
 
     /// Takes in a fetch response without an error.
@@ -307,6 +337,7 @@ impl Follower {
             Some(Err(_)) => return Err(self.damaged(log)),
             None if fetched.is_first && !fetched.batches.is_empty() => return Err(self.damaged(log)),
             // A new leader's high watermark may be below our end for a moment.
+            None if self.superseded.is_some() => return Err(Step::Fetch(self.position(log))),
             None if self.comparing.is_some() && (!fetched.is_first || fetched.source.watermark < log.end) => {
                 return Err(Step::Fetch(self.position(log)));
             }
@@ -315,6 +346,9 @@ impl Follower {
                 return Ok(0);
             }
         };
+        if let Some(offsets) = self.superseded.take().filter(|offsets| first.offset() < offsets.end) {
+            return Err(self.diverged(log, offsets.start));
+        }
         // Compaction may have removed our last batch from the source.
         let Some(ours) = self.comparing.take().filter(|_| first.offset() < log.end) else { return Ok(0) };
         if first.verify(bytes).is_err() {
@@ -349,7 +383,7 @@ impl Follower {
     /// Returns the fetch offset of a compacted partition that was behind at several calls in a row, and got no batch.
     /// Other partitions have no gaps, and their empty responses come from slow remote storage.
     pub fn silent_at(&mut self, log: &Log) -> Option<Offset> {
-        let is_behind = self.comparing.is_some() || self.source.is_some_and(|source| source.watermark > log.end);
+        let is_behind = self.awaits_proof() || self.source.is_some_and(|source| source.watermark > log.end);
         let at = Some(self.position(log)).filter(|_| is_behind && self.rules.tombstone_time.is_some());
         let looks = if at == self.silence.at { self.silence.looks % SILENT_LOOKS + 1 } else { 1 };
         self.silence = Silence { at, looks };
@@ -363,7 +397,7 @@ impl Follower {
     /// direction would find that the logs part there.
     #[must_use]
     pub fn filler(&self, log: &Log, watermark: Offset, last: Option<(LeaderEpoch, Offset)>) -> Vec<u8> {
-        let Some((source, route)) = self.source.zip(self.route).filter(|_| self.comparing.is_none()) else {
+        let Some((source, route)) = self.source.zip(self.route).filter(|_| !self.awaits_proof()) else {
             return Vec::new();
         };
         let last = last.filter(|(epoch, end)| log.last_epoch == Some(*epoch) && *end > log.end);
@@ -394,7 +428,12 @@ impl Follower {
                 "This passes if the source has just elected a leader. Otherwise it has lost records: stop the topic, or delete it.",
             )));
         }
+        if let Some(offsets) = self.superseded.as_mut().filter(|_| start <= log.end) {
+            offsets.start = start;
+            return Step::Fetch(start);
+        }
         self.comparing = None;
+        self.superseded = None;
         if start == log.end {
             return Step::Fetch(log.end);
         }

@@ -78,6 +78,8 @@ pub struct Parting {
     pub epoch: LeaderEpoch,
     /// The end of that epoch in the log where it ends first.
     pub common_end: Offset,
+    /// The end of that epoch in the source's log.
+    pub source_end: Offset,
 }
 
 /// The source's log, as a fetch response has it.

@@ -41,7 +41,7 @@ fn led(epoch: i32) -> Sighting {
 }
 
 fn parting(epoch: i32, end: i64) -> Option<Parting> {
-    Some(Parting { epoch: LeaderEpoch(epoch), common_end: Offset(end) })
+    Some(Parting { epoch: LeaderEpoch(epoch), common_end: Offset(end), source_end: Offset(end) })
 }
 
 fn fetched(follower: &mut Follower, log: &Log, watermark: i64, batches: &[u8]) -> Step {
@@ -227,4 +227,19 @@ fn failback_into_a_log_with_an_empty_tail_accepts_the_filler() {
     follower.aligned(&log, last(), parting(5, 12));
     let filler = super::batches::filler(Offset(10)..Offset(12), LeaderEpoch(5));
     assert!(matches!(fetched(&mut follower, &log, 12, &filler), Step::Append { skip, .. } if skip == filler.len()));
+}
+
+#[test]
+fn compacted_source_without_our_epoch_has_diverged_only_if_it_has_a_batch_in_its_place() {
+    let after = |batches: &[u8]| {
+        let mut follower = routed(Rules { tombstone_time: Some(Duration::MAX), ..RULES }, 7);
+        let parting = Parting { epoch: LeaderEpoch(3), common_end: Offset(4), source_end: Offset(20) };
+        assert_eq!(follower.aligned(&LOG, last(), Some(parting)), Step::Fetch(Offset(4)));
+        assert_eq!(follower.fetch_epoch(&LOG), None);
+        (fetched(&mut follower, &LOG, 30, batches), follower.failure().cloned())
+    };
+    assert_eq!(after(&[]), (Step::Fetch(Offset(4)), None));
+    assert_eq!(after(&batch(20, 7, "newer")), (Step::Append { skip: 0, start: Some(Offset(0)) }, None));
+    let diverged = Failure::Diverged { from: Offset(4), end: Offset(10) };
+    assert_eq!(after(&batch(15, 3, "other")), (Step::Release, Some(diverged)));
 }

@@ -158,9 +158,10 @@ impl Link {
             Next::Nothing => {}
             Next::Align(held) => self.aligning.push(held),
             Next::Fetch(held, from) => {
-                let Some(log) = held.decide(|_, log| *log) else { return };
-                let last_epoch = log.last_epoch.filter(|_| held.has_epochs && log.start < log.end);
-                let at = Position { start: log.start, end: from, last_epoch };
+                let Some((start, epoch)) = held.decide(|follower, log| (log.start, follower.fetch_epoch(log))) else {
+                    return;
+                };
+                let at = Position { start, end: from, last_epoch: epoch.filter(|_| held.has_epochs) };
                 let id = held.copy.id();
                 self.take_out(id);
                 self.session.step(self.now(), id, Event::Follow { epoch: held.route.epoch, at, watermark: from });
@@ -196,6 +197,7 @@ impl Link {
             let parting = end.map(|end| Parting {
                 epoch: end.epoch,
                 common_end: common_end(&partition.view().epochs(), held.end, end),
+                source_end: end.end,
             });
             self.name(&held);
             held.has_epochs = parting.is_some();
