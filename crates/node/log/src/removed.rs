@@ -38,10 +38,10 @@ const TOPIC_BYTES_MAX: usize = 160;
 /// What the replica knows about the records that it removes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Standing {
-    /// Some are below its high watermark.
+    /// Some are below its high watermark, and the leader has never had them.
     Committed,
-    /// All are above its high watermark. They may be committed all the same: a follower learns that one fetch later, and
-    /// after a crash the high watermark is that of the last checkpoint. Such a copy makes room for a newer one.
+    /// All are above its high watermark, or may be superseded. They may be committed all the same: a follower learns that one
+    /// fetch later, and after a crash the high watermark is that of the last checkpoint. Such a copy makes room for a newer one.
     Unconfirmed,
 }
 

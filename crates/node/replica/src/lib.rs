@@ -8,9 +8,9 @@ mod submit;
 mod sync;
 
 pub use partition::{
-    AppendError, BrokerContext, CatchUpStep, Change, ChangeSignal, CheckpointKind, CopyError, FetchError,
-    FetchedRecords, Identity, NotFollower, Partition, Proposals, ReadLimit, ReadOptions, RequiredAcks, Ticket,
-    TransactionEnd, Unavailable, Watcher, Watching, Written,
+    AppendError, BrokerContext, CatchUpStep, Change, ChangeSignal, CheckpointKind, CopyError, CopyPlan, FetchError,
+    FetchedRecords, Identity, NotFollower, PartingPoint, Partition, Proposals, ReadLimit, ReadOptions, RequiredAcks,
+    Ticket, TransactionEnd, Unavailable, Watcher, Watching, Written,
 };
 
 #[cfg(test)]

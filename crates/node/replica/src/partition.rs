@@ -35,6 +35,8 @@ pub use context::{BrokerContext, Proposals};
 pub use deletions::CatchUpStep;
 pub use follow::FetchedRecords;
 pub use markers::TransactionEnd;
+pub use new_copy::CopyPlan;
+pub use removed::PartingPoint;
 pub use watch::{Change, ChangeSignal, Watcher, Watching};
 
 use crate::fetch::PartitionId;

@@ -14,6 +14,8 @@ use ottla_wire::ids::{BrokerId, Offset};
 pub(crate) const PURGED_END: i64 = -1_000_002;
 /// The same for [`ottla_log::Log::cleaned`].
 pub(crate) const CLEANED_END: i64 = -1_000_003;
+/// The same for the bytes of the log, which the response has in place of an offset.
+pub(crate) const LOG_BYTES: i64 = -1_000_004;
 
 /// A part of a replica's log.
 #[derive(Clone, Copy)]

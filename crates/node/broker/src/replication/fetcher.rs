@@ -243,8 +243,7 @@ impl Fetcher {
                 self.works.begin(copied.in_tenure(behind.start()));
             }
             (effect, connection) => {
-                let data =
-                    data.zip(connection.clone()).map(|(fetched, connection)| LeaderResponse { fetched, connection });
+                let data = connection.clone().map(|connection| LeaderResponse { fetched: data, connection });
                 let around = self.around.clone();
                 self.works.begin(copied.in_tenure(carry_out(around, partition, copied.epoch, effect, data)));
             }

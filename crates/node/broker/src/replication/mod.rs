@@ -149,6 +149,16 @@ impl Around {
         fact.is_some_and(|fact| !fact.isr.contains(self.node) && fact.isr.as_slice().len() >= hosted.min_insync)
     }
 
+    /// Returns whether a move adds this replica, and the ISR is as large without it as the partition was before the move.
+    fn is_surplus(&self, partition: &Partition) -> bool {
+        let image = self.image.load();
+        image.partition(partition.topic(), partition.index()).is_some_and(|fact| {
+            fact.adding().contains(&self.node.0)
+                && !fact.isr.contains(self.node)
+                && fact.isr.as_slice().len() + fact.adding().len() >= fact.replicas.as_slice().len()
+        })
+    }
+
     fn is_in_sync(&self, partition: &Partition) -> bool {
         let image = self.image.load();
         image.partition(partition.topic(), partition.index()).is_some_and(|fact| fact.isr.contains(self.node))

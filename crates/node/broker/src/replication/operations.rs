@@ -2,13 +2,13 @@
 
 use super::Around;
 use super::request::{self, EARLIEST, LATEST};
-use crate::peers::replica_reads::{CLEANED_END, PURGED_END};
+use crate::peers::replica_reads::{CLEANED_END, LOG_BYTES, PURGED_END};
 use bytes::Bytes;
 use ottla_client::Connection;
 use ottla_log::Refusal;
 use ottla_log::log::FollowError;
 use ottla_replica::fetch::{Effect, Event, PartitionId, Position};
-use ottla_replica::{CatchUpStep, CopyError, FetchedRecords, Partition, Unavailable};
+use ottla_replica::{CatchUpStep, CopyError, CopyPlan, FetchedRecords, PartingPoint, Partition, Unavailable};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::sync::Arc;
@@ -27,9 +27,10 @@ pub(super) struct Done {
     pub(super) event: Event,
 }
 
-/// A leader's records, with the connection that has brought them.
+/// A leader's response, with the connection that has brought it.
 pub(super) struct LeaderResponse {
-    pub(super) fetched: FetchedRecords,
+    /// None unless the effect is an append.
+    pub(super) fetched: Option<FetchedRecords>,
     pub(super) connection: Arc<Connection>,
 }
 
@@ -70,26 +71,29 @@ pub(super) async fn carry_out(
     partition: Arc<Partition>,
     epoch: LeaderEpoch,
     effect: Effect,
-    fetched: Option<LeaderResponse>,
+    response: Option<LeaderResponse>,
 ) -> Done {
+    let connection = response.as_ref().map(|response| response.connection.clone());
     let now = || around.host.clock.monotonic();
     // When an append of records began, plus the time for which it was throttled.
     let mut began = None;
-    let done = match (effect, fetched) {
-        (Effect::Append { .. }, Some(LeaderResponse { fetched, .. })) if around.saves_room(&partition) => {
+    let done = match (effect, response) {
+        (Effect::Append { .. }, Some(LeaderResponse { fetched: Some(fetched), .. }))
+            if around.saves_room(&partition) =>
+        {
             // The fetches go on, because retention needs the watermark and the log start that they bring.
             let taken = partition.append_fetched(FetchedRecords { batches: Bytes::new(), ..fetched }).await;
             drop(fetched.batches);
             around.host.sleep(FULL_DISK_PAUSE).await;
             taken
         }
-        (Effect::Append { .. }, Some(LeaderResponse { fetched, connection })) => {
+        (Effect::Append { .. }, Some(LeaderResponse { fetched: Some(fetched), connection })) => {
             let bytes = fetched.batches.len();
             let before = (bytes > 0).then(now);
             let appended = match partition.catch_up_step(&fetched).await {
                 CatchUpStep::Append => partition.append_fetched(fetched).await,
                 CatchUpStep::ProveGap(gap) => Box::pin(pass_gap(&around, &connection, &partition, fetched, gap)).await,
-                CatchUpStep::MeetLeader => Box::pin(meet_leader(&around, &connection, &partition, epoch)).await,
+                CatchUpStep::MeetLeader => Box::pin(meet_leader(&around, &connection, &partition, &fetched)).await,
                 CatchUpStep::ExtendCopy => Box::pin(partition.extend_copy(fetched)).await,
             };
             if let Some(before) = before {
@@ -98,7 +102,14 @@ pub(super) async fn carry_out(
             }
             appended
         }
-        (Effect::TruncateFor { epoch, leader }, _) => partition.truncate_for(epoch, leader).await,
+        (Effect::TruncateFor { epoch, leader }, _) => {
+            // Only a truncation of committed records can count as a loss.
+            let first = match connection.as_deref().filter(|_| leader.end < partition.watermark()) {
+                Some(connection) => Box::pin(first_record(&around, connection, &partition, epoch)).await,
+                None => None,
+            };
+            partition.truncate_for(epoch, leader, first.unwrap_or(Offset(0))).await
+        }
         (Effect::Truncate { epoch, to }, _) => partition.truncate_to(epoch, to).await,
         (Effect::Restart { epoch, at }, _) => partition.restart_at(epoch, at).await,
         // Querying the leader's offsets needs a connection. Without one, the partition starts over.
@@ -106,9 +117,11 @@ pub(super) async fn carry_out(
             Err(CopyError::Changed)
         }
     };
-    let done = match done {
-        Err(CopyError::Compacted(parting)) => Box::pin(copy_anew(&around, &partition, epoch, Some(parting))).await,
-        other => other,
+    let done = match (done, connection) {
+        (Err(CopyError::Compacted(parting)), connection) => {
+            Box::pin(copy_anew(&around, connection.as_deref(), &partition, epoch, Some(parting))).await
+        }
+        (other, _) => other,
     };
     let finished = finish(&partition, epoch, done.is_err().then_some(ErrorCode::UNKNOWN_SERVER_ERROR)).await;
     if let (Err(error), Event::Failed { .. }) = (done, finished.event)
@@ -134,7 +147,7 @@ async fn pass_gap(
 ) -> Result<(), CopyError> {
     match ask_compaction(around, connection, partition, fetched.epoch, PURGED_END).await? {
         Some(purged) if purged <= gap => partition.append_fetched(fetched).await,
-        Some(_) | None => copy_anew(around, partition, fetched.epoch, None).await,
+        Some(_) | None => copy_anew(around, Some(connection), partition, fetched.epoch, None).await,
     }
 }
 
@@ -143,15 +156,28 @@ async fn meet_leader(
     around: &Around,
     connection: &Connection,
     partition: &Partition,
-    epoch: LeaderEpoch,
+    fetched: &FetchedRecords,
 ) -> Result<(), CopyError> {
-    let purged = ask_compaction(around, connection, partition, epoch, PURGED_END).await?;
-    let cleaned = ask_compaction(around, connection, partition, epoch, CLEANED_END).await?;
-    partition.meet_leader(epoch, purged, cleaned.unwrap_or(Offset(0))).await;
-    Ok(())
+    let purged = ask_compaction(around, connection, partition, fetched.epoch, PURGED_END).await?;
+    let cleaned = ask_compaction(around, connection, partition, fetched.epoch, CLEANED_END).await?;
+    partition.meet_leader(fetched, purged, cleaned.unwrap_or(Offset(0))).await
 }
 
-/// Queries [`PURGED_END`] or [`CLEANED_END`]. Returns None if the leader is Apache Kafka or an earlier build.
+/// Queries the offset of the leader's first record. Its first leader epoch may seem to start before that, at the log start.
+async fn first_record(
+    around: &Around,
+    connection: &Connection,
+    partition: &Partition,
+    epoch: LeaderEpoch,
+) -> Option<Offset> {
+    // A tiered topic is not compacted, and the search would read remote storage.
+    if partition.view().is_tiered() {
+        return None;
+    }
+    ask_offset(around, connection, partition, (epoch, 0)).await.ok().map(|listed| listed.offset)
+}
+
+/// Queries [`PURGED_END`], [`CLEANED_END`] or [`LOG_BYTES`]. Returns None if the leader is Apache Kafka or an earlier build.
 async fn ask_compaction(
     around: &Around,
     connection: &Connection,
@@ -165,14 +191,24 @@ async fn ask_compaction(
     }
 }
 
+/// Copies the partition from its start: in place of a log that nobody relies on, or else beside the log.
 async fn copy_anew(
     around: &Around,
+    connection: Option<&Connection>,
     partition: &Arc<Partition>,
     epoch: LeaderEpoch,
-    parting: Option<Offset>,
+    parting: Option<PartingPoint>,
 ) -> Result<(), CopyError> {
+    if partition.discard_copy(epoch, parting, around.is_surplus(partition)).await? {
+        return Ok(());
+    }
+    let size = match connection {
+        Some(connection) => ask_compaction(around, connection, partition, epoch, LOG_BYTES).await?,
+        None => None,
+    };
+    let plan = CopyPlan { epoch, parting, leader_bytes: size.and_then(|size| u64::try_from(size.0).ok()) };
     let taken = around.cleaner.take(partition).ok_or(CopyError::Busy)?;
-    partition.copy_anew(epoch, parting, Arc::new(taken)).await
+    partition.copy_anew(plan, Arc::new(taken)).await
 }
 
 /// Returns the result of an operation that has failed with `code`, or has succeeded, once the log is as durable as the

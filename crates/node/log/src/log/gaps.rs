@@ -51,6 +51,12 @@ impl Log {
         self.gaps.compacted.min(self.view.end())
     }
 
+    /// Returns whether the partition is compacted, or has been.
+    #[must_use]
+    pub fn may_have_gaps(&self) -> bool {
+        self.config.compact || self.stored_gaps.is_some()
+    }
+
     /// Prepares the log for batches before `end` that another replica has compacted. Anything may have been in their gaps.
     pub fn expect_gaps(&mut self, end: Offset) -> io::Result<()> {
         self.raise_gaps(GapEnds::at(end))
@@ -100,14 +106,20 @@ impl Log {
         if self.stored_gaps == Some(gaps) {
             return Ok(());
         }
+        self.rename_note(self.stored_gaps.map(GapEnds::file_name), &gaps.file_name())?;
+        self.stored_gaps = Some(gaps);
+        Ok(())
+    }
+
+    /// Renames an empty file whose name is its content, or creates it.
+    pub(super) fn rename_note(&mut self, former: Option<String>, name: &str) -> io::Result<()> {
         let disk = self.home().disk();
-        let path = |gaps: GapEnds| self.home().path().join(gaps.file_name());
-        match self.stored_gaps.map(|stored| disk.rename(&path(stored), &path(gaps))) {
+        let path = |name: &str| self.home().path().join(name);
+        match former.map(|former| disk.rename(&path(&former), &path(name))) {
             Some(Ok(())) => {}
             Some(Err(error)) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            Some(Err(_)) | None => drop(disk.open(&path(gaps), Open::Create)?),
+            Some(Err(_)) | None => drop(disk.open(&path(name), Open::Create)?),
         }
-        self.stored_gaps = Some(gaps);
         self.entries.change();
         Ok(())
     }

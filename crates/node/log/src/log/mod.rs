@@ -4,6 +4,7 @@ mod active;
 mod append;
 mod blocks;
 mod compaction;
+mod first_copy;
 mod flush;
 mod follow;
 mod gaps;
@@ -24,6 +25,7 @@ mod tests;
 
 pub use append::{Append, Appended};
 pub use compaction::Swapped;
+pub use first_copy::FirstCopy;
 pub use follow::{FollowError, Followed};
 pub use new_copy::{ExtendError, NewCopy};
 pub use recover::{OpenError, Opening};
@@ -79,6 +81,7 @@ pub struct Log {
     gaps: GapEnds,
     /// The offsets in the name of their file, if there is one.
     stored_gaps: Option<GapEnds>,
+    first_copy: Option<FirstCopy>,
     /// See [`Log::set_holds_deletions`].
     holds_deletions: bool,
     /// See [`Log::take_marked`].
@@ -153,6 +156,7 @@ impl Log {
             cleaned: None,
             gaps: GapEnds::at(Offset(0)),
             stored_gaps: None,
+            first_copy: None,
             holds_deletions: false,
             marked: Vec::new(),
             awaited_checkpoints: None,

@@ -115,6 +115,7 @@ impl Log {
         let mut log = open_stored(home, found, opening, config, now).map_err(failed)?;
         log.marked.extend(marked);
         log.load_gaps(&names, opening.last_end).map_err(failed)?;
+        log.load_first_copy(&names, opening.last_end).map_err(failed)?;
         dir.note_opened(name);
         Ok(log)
     }
@@ -155,6 +156,7 @@ fn unloaded(home: Home, found: &Found, start: i64, config: Arc<LogConfig>, now: 
         cleaned: None,
         gaps: GapEnds::at(Offset(0)),
         stored_gaps: None,
+        first_copy: None,
         holds_deletions: false,
         marked: Vec::new(),
         awaited_checkpoints: None,
@@ -219,13 +221,13 @@ fn open_stored(home: Home, found: Found, opening: Opening, config: Arc<LogConfig
 impl Log {
     /// Returns whether the leader epochs must be rebuilt, because none covers the log start. A power loss can leave an
     /// empty file, because its replacement is not synced at once. The file can also match a higher log start whose
-    /// checkpoint was lost. But in a log that begins in format 0 or 1, the first epoch rightly starts later.
+    /// checkpoint was lost. But the first epoch rightly starts later in a log that begins with a gap, or in format 0 or 1.
     /// Batches tell nothing about remote records, so in a tiered log only the local start has to be covered.
     fn lacks_epochs(&self) -> io::Result<bool> {
         if self.view.epoch_of(self.view.first_replayable()).is_some() {
             return Ok(false);
         }
-        Ok(self.view.latest_epoch().is_none() || !self.begins_without_epoch()?)
+        Ok(self.view.latest_epoch().is_none() || !self.knows_first_epoch()?)
     }
 
     /// Syncs the recovered records if the log has a journal. They count as journalled, so they must be synced before

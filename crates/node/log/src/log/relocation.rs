@@ -325,6 +325,7 @@ impl Log {
             relocation.copy_whole(name)?;
         }
         self.stored_gaps.map(|gaps| relocation.copy_whole(&gaps.file_name())).transpose()?;
+        self.first_copy.map(|copy| relocation.copy_whole(&copy.file_name())).transpose()?;
         if let Some(first) = segments.first().filter(|_| self.view.has_remote_records()) {
             // It has the producers of the remote records, which a replay of the first segment needs.
             relocation.copy_whole(&FileKind::Snapshot.name(first.base()))?;

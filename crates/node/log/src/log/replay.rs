@@ -99,27 +99,27 @@ impl Log {
         Ok(())
     }
 
-    /// Returns whether the first batch has no leader epoch, because it was written in format 0 or 1.
-    pub(super) fn begins_without_epoch(&self) -> io::Result<bool> {
+    /// Returns whether the leader epochs cover the first batch, or it has none because it was written in format 0 or 1.
+    pub(super) fn knows_first_epoch(&self) -> io::Result<bool> {
         let segments = self.view.segments();
         let Some(first) = segments.iter().find(|segment| segment.size() > 0) else { return Ok(false) };
         let file = first.log_file(self.home())?;
         let mut scan = Scan::new(&*file, 0, first.size(), [0; HEADER_SIZE]);
-        Ok(scan.next()?.is_some_and(|(_, header)| header.leader_epoch() == LeaderEpoch::UNKNOWN))
+        Ok(scan.next()?.is_some_and(|(_, header)| {
+            header.leader_epoch() == LeaderEpoch::UNKNOWN || self.view.epoch_of(header.offset()).is_some()
+        }))
     }
 
-    /// Rebuilds the leader epochs from the headers of all batches. The epoch of the first batch starts at the local
-    /// start or at that batch, whichever is lower.
+    /// Rebuilds the leader epochs from the headers of all batches. Each epoch starts at its first batch. If it started in
+    /// a gap before that, followers and consumers of an earlier epoch would take their records for lost.
     pub(super) fn replay_epochs(&mut self) -> io::Result<()> {
         let mut epochs = Epochs::default();
-        let mut start = Some(self.view.first_replayable());
         for segment in self.view.segments().iter().filter(|segment| segment.size() > 0) {
             let file = segment.log_file(self.home())?;
             let room = usize::try_from(segment.size()).unwrap_or(REPLAY).clamp(64, REPLAY);
             let mut scan = Scan::new(&*file, 0, segment.size(), vec![0; room]);
             while let Some((_, header)) = scan.next()? {
-                let base = start.take().map_or(header.offset(), |start| start.min(header.offset()));
-                note_epoch(&mut epochs, header.leader_epoch(), base);
+                note_epoch(&mut epochs, header.leader_epoch(), header.offset());
             }
         }
         self.update_epochs(|known| std::mem::replace(known, epochs.clone()) != epochs);

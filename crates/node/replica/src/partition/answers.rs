@@ -67,10 +67,10 @@ pub enum CopyError {
     /// The log could not be truncated. Either it is unchanged after a shortage, or its directory is offline.
     #[error("truncate the log: {0}")]
     Truncate(#[from] std::io::Error),
-    /// The log is not truncated to this offset, and has to be copied anew. Compaction has removed values for the sake of records
-    /// that the partition has lost.
-    #[error("the log is compacted beyond offset {0}, where it parts from the leader's")]
-    Compacted(Offset),
+    /// The log is not truncated, and has to be copied anew. Either compaction has removed values for the sake of records that the
+    /// partition has lost, or the leader's log may only seem to part from this one because it is compacted.
+    #[error("the log is compacted beyond offset {}, where it parts from the leader's", .0.at)]
+    Compacted(super::removed::PartingPoint),
     /// The replica has to be copied anew, and other work has its files.
     #[error("the new copy of the replica waits for a compaction, a repair or a move between disks")]
     Busy,
@@ -82,7 +82,7 @@ pub enum CopyError {
         "the replica stays out of sync until its disk has room for a second copy of {bytes} bytes; free some space"
     )]
     NoRoom {
-        /// The size of the log.
+        /// The expected size of the copy.
         bytes: u64,
     },
     /// The log cannot start behind this remote segment, and is unchanged.

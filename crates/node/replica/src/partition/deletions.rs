@@ -11,10 +11,11 @@
 //! high watermark, so this follower is neither in sync nor eligible to lead.
 
 use super::queue::Writer;
-use super::{FetchedRecords, Partition};
+use super::{CopyError, FetchedRecords, Partition};
 use crate::state::Assignment;
 use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
+use ottla_log::log::FirstCopy;
 use ottla_wire::batch::{StoredBatches, StoredHeader};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use parking_lot::Mutex;
@@ -24,13 +25,12 @@ use std::ops::Range;
 /// The replicas outside the ISR, each with the time since which this broker knows that. Lock order: a leaf.
 pub(super) type Absences = Mutex<Vec<(BrokerId, Monotonic)>>;
 
-/// A copy that began with an empty log, and has not reached the high watermark yet.
+/// The leader that a first copy has last compared itself with.
 #[derive(Clone, Copy)]
-pub(super) struct FirstCopy {
-    /// The leader of this epoch has all that the copy needs, and keeps it by rule 1.
+pub(super) struct MetLeader {
     epoch: LeaderEpoch,
-    /// Every leader so far had compacted up to here. So no tombstone before this offset deletes a value of the copy.
-    cleaned: Offset,
+    /// Whether it has all that the copy needs. It keeps that by rule 1.
+    serves_copy: bool,
 }
 
 /// What a follower does with its leader's batches.
@@ -88,7 +88,7 @@ impl Partition {
         *known = assignment.replicas.iter().copied().filter(|id| !assignment.isr.contains(id)).map(since).collect();
         writer.log.set_holds_deletions(!known.is_empty());
         if writer.replica.leader().is_some() {
-            writer.first_copy = None;
+            writer.end_first_copy();
         }
     }
 
@@ -97,35 +97,70 @@ impl Partition {
         if fetched.from >= fetched.watermark && fetched.from == self.view.end() {
             return CatchUpStep::Append;
         }
-        let decide = |writer: &mut Writer| match writer.first_copy {
-            _ if writer.new_copy.is_some() => CatchUpStep::ExtendCopy,
-            _ if !writer.log.config().compact || planted::active(Bug::UnprovenGap) => CatchUpStep::Append,
-            Some(copy) if copy.epoch == fetched.epoch => CatchUpStep::Append,
-            None if self.view.start() < self.view.end() => {
-                fetched.gaps().next().map_or(CatchUpStep::Append, |gap| CatchUpStep::ProveGap(gap.start))
+        let decide = |writer: &mut Writer| {
+            let is_first_copy = writer.log.first_copy().is_some() || self.view.start() == self.view.end();
+            match writer.met_leader.filter(|met| met.epoch == fetched.epoch) {
+                _ if writer.new_copy.is_some() => CatchUpStep::ExtendCopy,
+                _ if !writer.log.config().compact || planted::active(Bug::UnprovenGap) => CatchUpStep::Append,
+                Some(met) if met.serves_copy => CatchUpStep::Append,
+                None if is_first_copy => CatchUpStep::MeetLeader,
+                Some(_) | None => {
+                    fetched.gaps().next().map_or(CatchUpStep::Append, |gap| CatchUpStep::ProveGap(gap.start))
+                }
             }
-            Some(_) | None => CatchUpStep::MeetLeader,
         };
         self.queue.when_free(self, decide).await
     }
 
-    /// Begins or continues a first copy under the leader of `epoch`, which has purged and cleaned up to these offsets.
-    pub async fn meet_leader(&self, epoch: LeaderEpoch, purged: Option<Offset>, cleaned: Offset) {
+    /// Begins or continues a first copy under the leader that has sent `fetched`, and has purged and cleaned up to these offsets.
+    ///
+    /// # Errors
+    /// Why the copy has not met this leader.
+    pub async fn meet_leader(
+        &self,
+        fetched: &FetchedRecords,
+        purged: Option<Offset>,
+        cleaned: Offset,
+    ) -> Result<(), CopyError> {
         let meet = |writer: &mut Writer| {
+            self.check_follows(writer, fetched.epoch)?;
             let end = self.view.end();
-            if self.view.start() == end {
-                writer.first_copy = Some(FirstCopy { epoch, cleaned });
-                return;
-            }
-            // A committed record stays until it is superseded, so its marker can be anywhere.
-            let awaits_marker = writer.log.producers().any(|producer| producer.open_transaction.is_some());
-            let is_served = |copy: &FirstCopy| {
-                let needed_from = if awaits_marker { end } else { end.max(copy.cleaned) };
-                purged.is_some_and(|purged| purged <= needed_from) || planted::active(Bug::MixedFirstCopy)
+            let shared = if self.view.start() == end {
+                Some(cleaned)
+            } else {
+                // A committed record stays until it is superseded, so its marker can be anywhere.
+                let awaits_marker = writer.log.producers().any(|producer| producer.open_transaction.is_some());
+                let is_served = |copy: &FirstCopy| {
+                    let needed_from = if awaits_marker { end } else { end.max(copy.cleaned) };
+                    purged.is_some_and(|purged| purged <= needed_from) || planted::active(Bug::MixedFirstCopy)
+                };
+                let copy = writer.log.first_copy().ok_or(CopyError::Changed)?;
+                is_served(&copy).then_some(cleaned.min(copy.cleaned))
             };
-            writer.first_copy =
-                writer.first_copy.filter(is_served).map(|copy| FirstCopy { epoch, cleaned: cleaned.min(copy.cleaned) });
+            let copy = FirstCopy { cleaned: shared.unwrap_or(Offset(0)), goal: fetched.watermark };
+            writer.log.set_first_copy(copy).map_err(CopyError::NewCopy)?;
+            writer.met_leader = Some(MetLeader { epoch: fetched.epoch, serves_copy: shared.is_some() });
+            Ok(())
         };
-        self.queue.when_free(self, meet).await;
+        self.queue.when_free(self, meet).await
+    }
+}
+
+impl Writer {
+    /// Ends a first copy that has reached the leader's `watermark`. Otherwise it keeps the goal of the copy ahead of the log.
+    pub(super) fn advance_first_copy(&mut self, watermark: Offset) -> io::Result<()> {
+        let Some(copy) = self.log.first_copy() else { return Ok(()) };
+        let end = self.log.view().end();
+        if end >= watermark {
+            self.end_first_copy();
+        } else if end >= copy.goal {
+            self.log.set_first_copy(FirstCopy { goal: watermark, ..copy })?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn end_first_copy(&mut self) {
+        self.met_leader = None;
+        self.log.end_first_copy();
     }
 }

@@ -5,6 +5,7 @@
 //! same way, in its own leader epoch.
 
 use super::queue::Writer;
+use super::removed::PartingPoint;
 use super::watch::Change;
 use super::{CopyError, Partition};
 use crate::fetch::{Position, common_end};
@@ -109,8 +110,7 @@ impl Partition {
         }
         let (watermark, log_start) = (fetched.watermark, fetched.log_start);
         self.step(writer, Event::Copied { end: self.view.end(), watermark, log_start });
-        writer.first_copy.take_if(|_| self.view.end() >= watermark);
-        outcome
+        outcome.and(writer.advance_first_copy(watermark).map_err(CopyError::NewCopy))
     }
 
     /// Returns the base offset of the first batch, if the log is empty and starts inside that batch. A leader whose log starts
@@ -141,12 +141,19 @@ impl Partition {
         self.write_on_directory_thread(work).await
     }
 
-    /// Truncates the log to where it parts from the leader's: see [`common_end`].
+    /// Truncates the log to where it parts from the leader's: see [`common_end`]. The leader has no record before `leader_first`,
+    /// so its epochs prove no loss there.
     ///
     /// # Errors
     /// Why the log is as it was, or what went wrong.
-    pub async fn truncate_for(self: &Arc<Self>, epoch: LeaderEpoch, leader: EpochEnd) -> Result<(), CopyError> {
-        self.truncate_with(epoch, move |this| common_end(&this.view.epochs(), this.view.end(), leader)).await
+    pub async fn truncate_for(
+        self: &Arc<Self>,
+        epoch: LeaderEpoch,
+        leader: EpochEnd,
+        leader_first: Offset,
+    ) -> Result<(), CopyError> {
+        let to = move |this: &Partition| common_end(&this.view.epochs(), this.view.end(), leader);
+        self.truncate_with(epoch, leader.end.max(leader_first), to).await
     }
 
     /// Truncates the log to `to`, unless it ends before.
@@ -154,12 +161,14 @@ impl Partition {
     /// # Errors
     /// As [`Partition::truncate_for`].
     pub async fn truncate_to(self: &Arc<Self>, epoch: LeaderEpoch, to: Offset) -> Result<(), CopyError> {
-        self.truncate_with(epoch, move |_| to).await
+        self.truncate_with(epoch, to, move |_| to).await
     }
 
+    /// From `leader_end` on, the leader has none of this log's records.
     async fn truncate_with(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
+        leader_end: Offset,
         to: impl Fn(&Partition) -> Offset + Send + 'static,
     ) -> Result<(), CopyError> {
         let this = self.clone();
@@ -170,14 +179,15 @@ impl Partition {
                 return Ok(());
             }
             let to = to(&this);
-            if !writer.is_copy
-                && writer.log.config().compact
-                && this.view.start() < to
-                && to < writer.log.compacted_end()
-            {
-                return Err(CopyError::Compacted(to));
+            let proven_from = if writer.log.may_have_gaps() { to.max(leader_end) } else { to };
+            let parting = PartingPoint { at: to, proven_from };
+            if !writer.is_copy && writer.log.config().compact {
+                let has_lost_values = this.view.start() < to && to < writer.log.compacted_end();
+                if has_lost_values || parting.is_in_doubt(this.watermark()) {
+                    return Err(CopyError::Compacted(parting));
+                }
             }
-            this.keep_removed(to);
+            this.keep_removed(parting);
             let to = if writer.is_copy { this.sound_end(writer, to) } else { to };
             this.truncate_writer(writer, |log, now| log.truncate_to(to, now).map(drop))
         };
@@ -229,7 +239,7 @@ impl Partition {
         Ok(())
     }
 
-    fn restart_writer(&self, writer: &mut Writer, at: Offset) -> Result<(), CopyError> {
+    pub(super) fn restart_writer(&self, writer: &mut Writer, at: Offset) -> Result<(), CopyError> {
         self.truncate_writer(writer, |log, now| log.truncate_fully(at, now))?;
         self.resume_at(writer, at);
         Ok(())

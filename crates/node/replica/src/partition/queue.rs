@@ -2,7 +2,7 @@
 
 use super::Partition;
 use super::answers::{AppendError, RequiredAcks, Written};
-use super::deletions::FirstCopy;
+use super::deletions::MetLeader;
 use super::new_copy::PendingCopy;
 use super::write::DeferredBatches;
 use crate::state::{Effect, Replica};
@@ -46,8 +46,10 @@ pub(super) struct Writer {
     pub(super) deferred: DeferredBatches,
     /// It is a replica of a mirror topic, as a leader or as a follower.
     pub(super) is_copy: bool,
-    pub(super) first_copy: Option<FirstCopy>,
+    pub(super) met_leader: Option<MetLeader>,
     pub(super) new_copy: Option<Box<PendingCopy>>,
+    /// The size at which the last new copy has run out of room.
+    pub(super) outgrown_bytes: u64,
 }
 
 /// The only way to a partition's writer. Methods that may write take the partition that owns the queue.
@@ -74,8 +76,9 @@ impl WriteQueue {
             effects: Vec::new(),
             deferred: DeferredBatches::default(),
             is_copy: false,
-            first_copy: None,
+            met_leader: None,
             new_copy: None,
+            outgrown_bytes: 0,
         };
         WriteQueue { submit: Submit::new(writer), handed_over: AtomicBool::new(false) }
     }

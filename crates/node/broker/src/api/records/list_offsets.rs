@@ -8,7 +8,7 @@ use crate::api::records::{fetch, led, outcome, replica};
 use crate::partitions::TopicReplicas;
 use crate::partitions::hand_over::{self, ANNOUNCEMENT};
 use crate::partitions::reads;
-use crate::peers::replica_reads::{CLEANED_END, PURGED_END};
+use crate::peers::replica_reads::{CLEANED_END, LOG_BYTES, PURGED_END};
 use crate::tier::fetch::{RemoteFault, RemoteReader};
 use futures_util::future::join_all;
 use ottla_log::View;
@@ -46,6 +46,8 @@ enum Mark {
     PurgedEnd,
     /// The offset before which no key occurs twice.
     CleanedEnd,
+    /// The size of the local log.
+    LogBytes,
     At(i64),
 }
 
@@ -62,6 +64,7 @@ impl Mark {
             -6 => since(list_offsets::EARLIEST_PENDING_UPLOAD, Mark::EarliestPendingUpload),
             PURGED_END => Some(Mark::PurgedEnd),
             CLEANED_END => Some(Mark::CleanedEnd),
+            LOG_BYTES => Some(Mark::LogBytes),
             timestamp => (timestamp >= 0).then_some(Mark::At(timestamp)),
         }
     }
@@ -81,8 +84,11 @@ pub(crate) async fn handle<'a>(
     let mut seen = BTreeSet::new();
     let mut remote_searches = Vec::new();
     let mut announced = Vec::new();
+    // A broker that may fetch a topic may also ask what its copy needs.
+    let is_follower =
+        call.request.replica_id >= 0 && cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster);
     for topic in topics {
-        let may = call.may(cx, Resource::Topic(&topic.name));
+        let may = is_follower || call.may(cx, Resource::Topic(&topic.name));
         let hosted = cx.partitions.topic(&topic.name);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for asked in topic.partitions {
@@ -183,6 +189,10 @@ async fn look(
             let offset = partition.cleaned().unwrap_or(Offset(0));
             Some(TimestampOffset { timestamp: CLEANED_END, offset, leader_epoch: LeaderEpoch::UNKNOWN })
         }
+        Mark::LogBytes => {
+            let offset = Offset(i64::try_from(view.size()).unwrap_or(i64::MAX));
+            Some(TimestampOffset { timestamp: LOG_BYTES, offset, leader_epoch: LeaderEpoch::UNKNOWN })
+        }
         Mark::Earliest => at(view.start(), view.epoch_of(view.start())),
         Mark::EarliestLocal => at(view.local_start(), view.epoch_of(view.local_start())),
         Mark::LatestTiered | Mark::EarliestPendingUpload => {
@@ -260,6 +270,7 @@ async fn search(cx: &RequestContext, partition: &Partition, mark: Mark) -> Outco
         | Mark::Earliest
         | Mark::EarliestLocal
         | Mark::LatestTiered
+        | Mark::LogBytes
         | Mark::EarliestPendingUpload => Ok(None),
     };
     reads::search(partition.view(), search).await.map_err(|error| outcome::read(&error))

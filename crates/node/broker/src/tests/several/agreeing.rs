@@ -3,6 +3,7 @@
 
 mod absences;
 mod damage;
+mod moves;
 
 use super::planned::reassign;
 use super::replicated::partitions;

@@ -9,10 +9,10 @@ use ottla_host::planted::{self, Bug};
 use ottla_metadata::ConfigResource;
 use ottla_sim::{Crash, Sim};
 
-const ONE_BATCH_A_FETCH: (&str, &str) = ("replica.fetch.max.bytes", "1");
+pub(super) const ONE_BATCH_A_FETCH: (&str, &str) = ("replica.fetch.max.bytes", "1");
 
 /// Stops the fetches of broker 3 from broker 1 at the moment when `has_begun` holds.
-async fn stall(world: &ReplicaWorld, has_begun: impl Fn() -> bool) {
+pub(super) async fn stall(world: &ReplicaWorld, has_begun: impl Fn() -> bool) {
     while !has_begun() {
         world.cluster.sim.sleep(SECOND / 20_000).await;
     }
@@ -20,7 +20,7 @@ async fn stall(world: &ReplicaWorld, has_begun: impl Fn() -> bool) {
 }
 
 /// Writes a value of which the disk of broker 3 can hold only one copy.
-async fn leave_no_room_for_a_new_copy(world: &ReplicaWorld) {
+pub(super) async fn leave_no_room_for_a_new_copy(world: &ReplicaWorld) {
     world.cluster.set(&ConfigResource::topic("t"), "min.cleanable.dirty.ratio", "0").await;
     world.put("large", Some(&"x".repeat(900_000))).await;
     world.cluster.broker(3).disk().set_capacity(1_600_000);
