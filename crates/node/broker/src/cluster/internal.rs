@@ -1,6 +1,7 @@
 //! Topics of the cluster itself, created when they are first needed.
 
 use super::Cluster;
+use crate::peers::outgoing::Toward;
 use ottla_host::Monotonic;
 use ottla_metadata::controller::Refusal;
 use ottla_metadata::internal::{Creation, InternalTopic};
@@ -69,6 +70,9 @@ impl Cluster {
             // The other settings of the topic are constants, or have the same bounds as the broker's.
             ErrorCode::INVALID_CONFIG => change(topic.segment_bytes),
             ErrorCode::INVALID_PARTITIONS | ErrorCode::POLICY_VIOLATION => change(topic.partitions),
+            ErrorCode::TOPIC_AUTHORIZATION_FAILED | ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
+                format!("without the right Create: {}", self.control.outgoing().refusals(Toward::Controllers).remedy())
+            }
             _ => "now; the next use tries again".to_owned(),
         };
         let reason = refusal.message.as_deref().unwrap_or_default();

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 /// Time between two warnings about one listener.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const ANONYMOUS: &str = "User:ANONYMOUS";
 
 /// The refusals that this node gets on one listener.
 pub(crate) struct PeerRefusals {
@@ -25,7 +26,12 @@ impl PeerRefusals {
 
     /// Returns what the operator does about a refusal.
     pub(crate) fn remedy(&self) -> String {
-        format!("add {} to super.users of all nodes. A refusing node logs the principal too", self.principal)
+        let caveat = if self.principal == ANONYMOUS {
+            "That also frees every client without a login from the ACLs, so better give the nodes a login"
+        } else {
+            "A refusing node logs the principal too"
+        };
+        format!("add {} to super.users of all nodes. {caveat}", self.principal)
     }
 
     /// Logs that `peer` has denied a request, unless a recent warning has the same remedy.
@@ -45,7 +51,7 @@ fn principal(setting: &dyn Fn(&str) -> Option<String>) -> String {
         return "the principal of this node's certificate (User:SUBJECT, after ssl.principal.mapping.rules)".to_owned();
     }
     if !protocol.starts_with("SASL") {
-        return "User:ANONYMOUS".to_owned();
+        return ANONYMOUS.to_owned();
     }
     let module = setting("sasl.jaas.config").and_then(|text| LoginModule::parse(&text).ok());
     let option = |name| module.as_ref().and_then(|module| module.option(name));

@@ -134,7 +134,7 @@ impl Access {
             true => tracing::debug!(target: LOGGER, "{decision}"),
             false => {
                 self.log_denial(decision);
-                self.warn_of_node(caller, operation, "or allow it ClusterAction on the cluster");
+                self.warn_of_node(caller, operation, "or allow a broker ClusterAction and Create on the cluster");
                 self.audit_denial(caller, operation, resource, decision.reason());
             }
         })
