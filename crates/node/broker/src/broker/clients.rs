@@ -16,7 +16,11 @@ pub(super) fn configure(cx: &RequestContext) -> Result<(), StartError> {
     let clients = cx.partitions.clients.clone();
     cx.partitions.storage.follow_settings(Box::new(move |settings| clients.set_subnets(&settings.rack_subnets)));
     let ids = cx.coordinators.ids.clone();
-    cx.partitions.storage.follow_settings(Box::new(move |settings| ids.configure(settings)));
+    let replicas = cx.partitions.storage.replica_context().clone();
+    cx.partitions.storage.follow_settings(Box::new(move |settings| {
+        ids.configure(settings);
+        replicas.limit_history(ids.history_bytes_max());
+    }));
     cx.partitions.schemas.connect_as_configured(&cx.config.given).map_err(StartError::Registry)
 }
 

@@ -307,6 +307,11 @@ impl Storage {
         self.running.load_full()
     }
 
+    /// Returns what all replicas of this broker share.
+    pub(crate) fn replica_context(&self) -> &Arc<BrokerContext> {
+        &self.context
+    }
+
     /// Calls `follower` with the settings now and after every change.
     pub(crate) fn follow_settings(&self, follower: SettingsFollower) {
         follower(&self.settings());

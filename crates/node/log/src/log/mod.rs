@@ -44,7 +44,7 @@ use crate::dir::names::{DirKind, LEADER_EPOCHS, PARTITION_METADATA, PartitionNam
 use crate::dir::{CheckpointRevision, checkpoint};
 use crate::epochs::Epochs;
 use crate::home::Home;
-use crate::producers::{FirstBatch, Guard, ProducerExpiry, Producers, Refusal, changes_cluster};
+use crate::producers::{FirstBatch, Guard, Producers, Refusal, changes_cluster};
 use crate::view::View;
 use active::Active;
 use gaps::GapEnds;
@@ -285,16 +285,12 @@ impl Log {
         self.count_producers();
     }
 
-    /// Removes expired producers after a follower has appended `batches` that are history: no client waits for them.
-    pub fn forget_history(&mut self, batches: &[u8], now: WallClock) {
-        let expiry = self.producer_expiry(now);
-        self.producers.forget_history(batches, expiry);
+    /// Removes expired producers after a follower has appended `batches`, as far as the producers of the process exceed `bytes_max`.
+    pub fn forget_history(&mut self, batches: &[u8], bytes_max: usize) {
+        let host = self.view.log_dir().host();
+        let excess_bytes = host.reserves.producers.bytes().saturating_sub(bytes_max);
+        self.producers.forget_history(batches, excess_bytes, host, &self.config);
         self.count_producers();
-    }
-
-    fn producer_expiry(&self, now: WallClock) -> ProducerExpiry {
-        let timestamp_max = self.expiry_time(now).0.saturating_sub(self.config.producer_expiration_ms);
-        ProducerExpiry { timestamp_max, is_scarce: self.producer_count.is_scarce() }
     }
 
     /// Updates the count of the process. Every addition is followed by it, and the next expiry covers the rare removals.

@@ -8,13 +8,15 @@ use super::compaction::replacements;
 use super::follow::{FollowError, check_follows, check_gap};
 use super::gaps::GapEnds;
 use crate::compact::{CleanedSegment, OutputChain, remove_leftovers};
+use crate::config::LogConfig;
 use crate::dir::journal::{Awaited, Kind};
 use crate::dir::names::{CLEANED, LEADER_EPOCHS, SWAP};
 use crate::epochs::Epochs;
-use crate::producers::{Facts, ProducerExpiry, Producers, changes_cluster};
+use crate::producers::{Facts, Producers, changes_cluster};
 use crate::stray;
 use crate::view::View;
 use ottla_host::WallClock;
+use ottla_host::reserves::PRODUCER_STATE_BYTES;
 use ottla_wire::batch::{BatchHeader, StoredBatches};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::io;
@@ -43,8 +45,7 @@ pub struct NewCopy {
     finished: Vec<CleanedSegment>,
     epochs: Epochs,
     producers: Producers,
-    /// As of the beginning of the copy.
-    expiry: ProducerExpiry,
+    config: Arc<LogConfig>,
     /// Keeps the journal from replaying entries of the former log into the new files.
     announced: Option<Awaited>,
 }
@@ -86,12 +87,18 @@ impl NewCopy {
             self.push(&bytes, &BatchHeader::read(&bytes).map_err(FollowError::from)?, facts)?;
         }
         self.producers.replicated(watermark.0);
-        self.producers.forget_history(records, self.expiry);
         let is_complete = self.end() >= watermark;
         if is_complete {
             self.finished = self.output.finish()?;
         }
         Ok(is_complete)
+    }
+
+    /// Like [`Log::forget_history`]. The process counts the producers of the copy only once it is adopted.
+    pub fn forget_history(&mut self, batches: &[u8], bytes_max: usize) {
+        let host = self.view.log_dir().host();
+        let bytes = host.reserves.producers.bytes() + self.producers.iter().len() * PRODUCER_STATE_BYTES;
+        self.producers.forget_history(batches, bytes.saturating_sub(bytes_max), host, &self.config);
     }
 
     fn push(&mut self, bytes: &[u8], header: &BatchHeader<'_>, facts: Option<Facts>) -> io::Result<()> {
@@ -134,7 +141,7 @@ impl Log {
             finished: Vec::new(),
             epochs: Epochs::default(),
             producers: Producers::default(),
-            expiry: self.producer_expiry(now),
+            config: self.config.clone(),
             announced: self.journal().map(|journal| journal.await_newest()),
         })
     }

@@ -8,7 +8,6 @@ mod verify;
 
 pub(crate) use check::{Facts, Verdict};
 pub use check::{Origin, Refusal};
-pub(crate) use history::ProducerExpiry;
 pub use verify::{FirstBatch, Guard};
 
 use crate::segment::aborted::AbortedTransaction;

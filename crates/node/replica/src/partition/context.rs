@@ -9,6 +9,7 @@ use ottla_host::striped::Striped;
 use ottla_wire::ids::{BrokerId, ProducerId};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -38,6 +39,8 @@ pub struct BrokerContext {
     eligible: Striped<ArcSwap<Eligible>>,
     /// Idempotent producers of which this broker has refused a batch. Lock order: a leaf.
     refused: Mutex<BTreeSet<ProducerId>>,
+    /// See [`BrokerContext::limit_history`].
+    history_bytes_max: AtomicUsize,
     pub(super) active: ActivePartitions,
     /// The partitions with reads since their last [`Partition::take_stalls`]. Lock order: a leaf.
     pub(super) read: Mutex<Vec<Weak<Partition>>>,
@@ -57,6 +60,7 @@ impl BrokerContext {
             proposals: OnceLock::new(),
             eligible: Striped::default(),
             refused: Mutex::default(),
+            history_bytes_max: AtomicUsize::new(usize::MAX),
             active: ActivePartitions::default(),
             read: Mutex::default(),
             promised_rooms: Mutex::default(),
@@ -79,6 +83,15 @@ impl BrokerContext {
     pub fn take_read_partitions(&self) -> Vec<Arc<Partition>> {
         let read = std::mem::take(&mut *self.read.lock());
         read.iter().filter_map(Weak::upgrade).collect()
+    }
+
+    /// Sets the memory of all producer states above which a replica that catches up keeps no further expired producers.
+    pub fn limit_history(&self, bytes: usize) {
+        self.history_bytes_max.store(bytes, Ordering::Relaxed);
+    }
+
+    pub(super) fn history_bytes_max(&self) -> usize {
+        self.history_bytes_max.load(Ordering::Relaxed)
     }
 
     /// Says who takes the ISRs that partitions propose. To be called before the first partition has a follower.

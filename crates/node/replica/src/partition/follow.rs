@@ -94,7 +94,7 @@ impl Partition {
                 || writer.log.append_as_follower(fetched.epoch, self.clock.wall(), &fetched.batches),
             );
             if writer.is_copy || fetched.from < fetched.watermark {
-                writer.log.forget_history(&fetched.batches, self.clock.wall());
+                writer.log.forget_history(&fetched.batches, self.context.history_bytes_max());
             }
             self.leave_aside(writer);
             self.waiting.tell(Change::Grown);

@@ -170,6 +170,7 @@ impl Partition {
         let extended = pending.copy.extend(&fetched.batches, fetched.epoch, goal);
         if extended.is_ok() && pending.copy.end() > fetched.from {
             pending.bytes += added;
+            pending.copy.forget_history(&fetched.batches, self.context.history_bytes_max());
             pending.parting.iter_mut().for_each(|parting| parting.compare(&fetched.batches));
         }
         match extended {

@@ -23,6 +23,8 @@ use tokio::sync::Notify;
 const KINDS: [IdKind; 3] = [IdKind::Producers, IdKind::TransactionalIds, IdKind::Groups];
 /// From this percentage of a share on, requests are examined and their senders are counted.
 const WATCHED_PERCENT: usize = 25;
+/// The use up to which expired producers of copied history are kept. Health warns at 50.
+const HISTORY_PERCENT: usize = 40;
 /// The percentages from which on additions are refused: first for the senders that are to blame, then for all.
 const BLAMED_NEW_PERCENT: usize = 100;
 const BLAMED_GROWTH_PERCENT: usize = 125;
@@ -75,6 +77,11 @@ impl IdBudget {
         let bytes = given.unwrap_or_else(|| self.host.reserves.memory_for(MemoryUse::Ids)).max(1);
         self.share_bytes.store(bytes, Ordering::Relaxed);
         self.host.reserves.producers.set_limit(bytes.saturating_mul(GROWTH_PERCENT) / 100);
+    }
+
+    /// Returns the value for [`ottla_replica::BrokerContext::limit_history`].
+    pub(crate) fn history_bytes_max(&self) -> usize {
+        self.share_bytes().saturating_mul(HISTORY_PERCENT) / 100
     }
 
     fn share_bytes(&self) -> usize {

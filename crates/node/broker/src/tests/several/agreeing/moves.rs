@@ -204,20 +204,23 @@ fn loss_is_reported_if_the_leader_has_records_of_an_older_epoch_in_its_place() {
 }
 
 #[test]
-fn new_replica_keeps_only_the_latest_of_the_expired_producers() {
-    Sim::run(1, async |sim: Sim| {
-        let settings = [DELETE, ("producer.id.expiration.check.interval.ms", "600000")];
-        let world = ReplicaWorld::start(sim, &[1, 2], &settings).await;
-        let count = |id| world.cluster.broker(id).host().reserves.producers.bytes() / PRODUCER_STATE_BYTES;
-        for job in 0..40 {
-            let producer = world.client.producer().start().await.unwrap();
-            producer.send(NewRecord::to("t").value(job.to_string()).timestamp(1)).await.unwrap();
-        }
-        assert_eq!([count(1), count(2)], [40, 40], "a follower in sync has to recognize every retry");
-        reassign(&world.cluster, 0, &[1, 2, 3]).await;
-        world.sleep(2).await;
-        assert_eq!((world.is_moving().await, count(3)), (false, 16));
-    });
+fn new_replica_forgets_expired_producers_only_beyond_its_memory_for_history() {
+    // The smaller share is enough for 200 producers.
+    for (share, kept) in [("10000000", 100), ("51200", 80)] {
+        Sim::run(1, async |sim: Sim| {
+            let expiry = ("producer.id.expiration.check.interval.ms", "600000");
+            let world = ReplicaWorld::start(sim, &[1, 2], &[DELETE, expiry, ("ottla.ids.memory.bytes", share)]).await;
+            let count = |id| world.cluster.broker(id).host().reserves.producers.bytes() / PRODUCER_STATE_BYTES;
+            for job in 0..100 {
+                let producer = world.client.producer().start().await.unwrap();
+                producer.send(NewRecord::to("t").value(job.to_string()).timestamp(1)).await.unwrap();
+            }
+            assert_eq!([count(1), count(2)], [100, 100], "a follower in sync has to recognize every retry");
+            reassign(&world.cluster, 0, &[1, 2, 3]).await;
+            world.sleep(2).await;
+            assert_eq!((world.is_moving().await, count(3)), (false, kept));
+        });
+    }
 }
 
 async fn restarts_during_moves(sim: Sim) {
