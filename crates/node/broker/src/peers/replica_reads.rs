@@ -3,6 +3,7 @@
 use super::brokers::Brokers;
 use super::epoch_ends::{DEBUGGING_REPLICA, VERSION};
 use bytes::Bytes;
+use ottla_client::Connection;
 use ottla_host::Monotonic;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use ottla_replica::fetch::PartitionId;
@@ -20,7 +21,6 @@ pub(crate) const LOG_BYTES: i64 = -1_000_004;
 /// A part of a replica's log.
 #[derive(Clone, Copy)]
 pub(crate) struct ReplicaRead {
-    pub(crate) broker: BrokerId,
     pub(crate) partition: PartitionId,
     pub(crate) from: Offset,
     /// The first batch is returned whatever its size.
@@ -29,7 +29,18 @@ pub(crate) struct ReplicaRead {
 
 impl ReplicaRead {
     /// Returns the batches, which are not verified.
-    pub(crate) async fn fetch(self, brokers: &Brokers, deadline: Monotonic) -> Result<Bytes, ErrorCode> {
+    pub(crate) async fn fetch(
+        self,
+        brokers: &Brokers,
+        broker: BrokerId,
+        deadline: Monotonic,
+    ) -> Result<Bytes, ErrorCode> {
+        let connection = brokers.connection_until(broker, deadline).await.ok_or(ErrorCode::NETWORK_EXCEPTION)?;
+        self.fetch_over(&connection, deadline).await
+    }
+
+    /// Like [`ReplicaRead::fetch`], for a caller that has a connection to the broker.
+    pub(crate) async fn fetch_over(self, connection: &Connection, deadline: Monotonic) -> Result<Bytes, ErrorCode> {
         let partition = FetchPartition {
             partition: self.partition.index.0,
             fetch_offset: self.from.0,
@@ -43,7 +54,6 @@ impl ReplicaRead {
             topics: vec![topic],
             ..FetchRequest::default()
         };
-        let connection = brokers.connection_until(self.broker, deadline).await.ok_or(ErrorCode::NETWORK_EXCEPTION)?;
         let reply =
             connection.call(&request, Some(VERSION), deadline).await.map_err(|_| ErrorCode::NETWORK_EXCEPTION)?;
         let response = reply.body().map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;

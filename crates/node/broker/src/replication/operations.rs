@@ -2,7 +2,7 @@
 
 use super::Around;
 use super::request::{self, EARLIEST, LATEST};
-use crate::peers::replica_reads::{CLEANED_END, LOG_BYTES, PURGED_END};
+use crate::peers::replica_reads::{CLEANED_END, LOG_BYTES, PURGED_END, ReplicaRead};
 use bytes::Bytes;
 use ottla_client::Connection;
 use ottla_log::Refusal;
@@ -10,6 +10,7 @@ use ottla_log::log::FollowError;
 use ottla_replica::fetch::{Effect, Event, PartitionId, Position};
 use ottla_replica::{CatchUpStep, CopyError, CopyPlan, FetchedRecords, PartingPoint, Partition, Unavailable};
 use ottla_wire::ErrorCode;
+use ottla_wire::batch::StoredHeader;
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::sync::Arc;
 use std::time::Duration;
@@ -93,6 +94,9 @@ pub(super) async fn carry_out(
             let appended = match partition.catch_up_step(&fetched).await {
                 CatchUpStep::Append => partition.append_fetched(fetched).await,
                 CatchUpStep::ProveGap(gap) => Box::pin(pass_gap(&around, &connection, &partition, fetched, gap)).await,
+                CatchUpStep::ProveTail(gap) => {
+                    Box::pin(pass_tail(&around, &connection, &partition, fetched, gap)).await
+                }
                 CatchUpStep::MeetLeader => Box::pin(meet_leader(&around, &connection, &partition, &fetched)).await,
                 CatchUpStep::ExtendCopy => Box::pin(partition.extend_copy(fetched)).await,
             };
@@ -102,14 +106,7 @@ pub(super) async fn carry_out(
             }
             appended
         }
-        (Effect::TruncateFor { epoch, leader }, _) => {
-            // Only a truncation of committed records can count as a loss.
-            let first = match connection.as_deref().filter(|_| leader.end < partition.watermark()) {
-                Some(connection) => Box::pin(first_record(&around, connection, &partition, epoch)).await,
-                None => None,
-            };
-            partition.truncate_for(epoch, leader, first.unwrap_or(Offset(0))).await
-        }
+        (Effect::TruncateFor { epoch, leader }, _) => partition.truncate_for(epoch, leader).await,
         (Effect::Truncate { epoch, to }, _) => partition.truncate_to(epoch, to).await,
         (Effect::Restart { epoch, at }, _) => partition.restart_at(epoch, at).await,
         // Querying the leader's offsets needs a connection. Without one, the partition starts over.
@@ -117,11 +114,11 @@ pub(super) async fn carry_out(
             Err(CopyError::Changed)
         }
     };
-    let done = match (done, connection) {
-        (Err(CopyError::Compacted(parting)), connection) => {
+    let done = match done {
+        Err(CopyError::Compacted(parting)) => {
             Box::pin(copy_anew(&around, connection.as_deref(), &partition, epoch, Some(parting))).await
         }
-        (other, _) => other,
+        other => other,
     };
     let finished = finish(&partition, epoch, done.is_err().then_some(ErrorCode::UNKNOWN_SERVER_ERROR)).await;
     if let (Err(error), Event::Failed { .. }) = (done, finished.event)
@@ -145,9 +142,29 @@ async fn pass_gap(
     fetched: FetchedRecords,
     gap: Offset,
 ) -> Result<(), CopyError> {
-    match ask_compaction(around, connection, partition, fetched.epoch, PURGED_END).await? {
+    match ask_log_figure(around, connection, partition, fetched.epoch, PURGED_END).await? {
         Some(purged) if purged <= gap => partition.append_fetched(fetched).await,
         Some(_) | None => copy_anew(around, Some(connection), partition, fetched.epoch, None).await,
+    }
+}
+
+/// Appends batches of a new leader epoch, if the leader has the follower's last batch or knows exactly where that batch's epoch ends.
+/// A leader that has copied compacted records does not, and its purged end covers them.
+async fn pass_tail(
+    around: &Around,
+    connection: &Connection,
+    partition: &Arc<Partition>,
+    fetched: FetchedRecords,
+    gap: Option<Offset>,
+) -> Result<(), CopyError> {
+    let deadline = around.host.clock.monotonic() + around.settings.timeout;
+    let read = ReplicaRead { partition: partition.id(), from: fetched.from.plus(-1), bytes_max: 1 };
+    let batches = read.fetch_over(connection, deadline).await.unwrap_or_default();
+    let has_tail =
+        StoredHeader::read(&batches).is_ok_and(|first| Some(first.leader_epoch()) == partition.view().latest_epoch());
+    match if has_tail { gap } else { Some(partition.watermark()) } {
+        Some(unproven) => pass_gap(around, connection, partition, fetched, unproven).await,
+        None => partition.append_fetched(fetched).await,
     }
 }
 
@@ -158,27 +175,13 @@ async fn meet_leader(
     partition: &Partition,
     fetched: &FetchedRecords,
 ) -> Result<(), CopyError> {
-    let purged = ask_compaction(around, connection, partition, fetched.epoch, PURGED_END).await?;
-    let cleaned = ask_compaction(around, connection, partition, fetched.epoch, CLEANED_END).await?;
+    let purged = ask_log_figure(around, connection, partition, fetched.epoch, PURGED_END).await?;
+    let cleaned = ask_log_figure(around, connection, partition, fetched.epoch, CLEANED_END).await?;
     partition.meet_leader(fetched, purged, cleaned.unwrap_or(Offset(0))).await
 }
 
-/// Queries the offset of the leader's first record. Its first leader epoch may seem to start before that, at the log start.
-async fn first_record(
-    around: &Around,
-    connection: &Connection,
-    partition: &Partition,
-    epoch: LeaderEpoch,
-) -> Option<Offset> {
-    // A tiered topic is not compacted, and the search would read remote storage.
-    if partition.view().is_tiered() {
-        return None;
-    }
-    ask_offset(around, connection, partition, (epoch, 0)).await.ok().map(|listed| listed.offset)
-}
-
 /// Queries [`PURGED_END`], [`CLEANED_END`] or [`LOG_BYTES`]. Returns None if the leader is Apache Kafka or an earlier build.
-async fn ask_compaction(
+async fn ask_log_figure(
     around: &Around,
     connection: &Connection,
     partition: &Partition,
@@ -203,7 +206,7 @@ async fn copy_anew(
         return Ok(());
     }
     let size = match connection {
-        Some(connection) => ask_compaction(around, connection, partition, epoch, LOG_BYTES).await?,
+        Some(connection) => ask_log_figure(around, connection, partition, epoch, LOG_BYTES).await?,
         None => None,
     };
     let plan = CopyPlan { epoch, parting, leader_bytes: size.and_then(|size| u64::try_from(size.0).ok()) };

@@ -143,8 +143,8 @@ impl RepairAttempt<'_> {
 
     /// Returns a replica's batches, or none if it does not serve them.
     async fn fetch(&self, broker: BrokerId, from: Offset) -> Bytes {
-        let read = ReplicaRead { broker, partition: self.partition.id(), from, bytes_max: FETCH_BYTES };
-        read.fetch(self.brokers, self.around.host.clock.monotonic() + TIMEOUT).await.unwrap_or_default()
+        let read = ReplicaRead { partition: self.partition.id(), from, bytes_max: FETCH_BYTES };
+        read.fetch(self.brokers, broker, self.around.host.clock.monotonic() + TIMEOUT).await.unwrap_or_default()
     }
 
     /// Has another member of the ISR elected, as for a full disk.

@@ -120,9 +120,9 @@ async fn redundant<'a>(
         let logs = query(brokers, leader, questions, storage.host().clock.monotonic() + QUERY_MAX).await;
         for (id, log) in logs.unwrap_or_default() {
             let Some(&FormerReplica { dir, last, is_expired, .. }) = replicas.get(&id) else { continue };
-            let read = ReplicaRead { broker: leader, partition: id, from: last.end.plus(-1), bytes_max: 1 };
+            let read = ReplicaRead { partition: id, from: last.end.plus(-1), bytes_max: 1 };
             if (is_expired && last.end <= log.start)
-                || (is_committed(&log, last) && has_epoch(storage, brokers, read, last.epoch).await)
+                || (is_committed(&log, last) && has_epoch(storage, brokers, leader, read, last.epoch).await)
             {
                 redundant.push(dir);
             }
@@ -133,8 +133,14 @@ async fn redundant<'a>(
 
 /// Returns whether the first batch of `read` has this epoch. The leader's table of epochs is no proof: in a log that was copied
 /// after a compaction, an epoch seems to last until the first remaining batch of the next one.
-async fn has_epoch(storage: &Storage, brokers: &Brokers, read: ReplicaRead, epoch: LeaderEpoch) -> bool {
-    let batches = read.fetch(brokers, storage.host().clock.monotonic() + QUERY_MAX).await.unwrap_or_default();
+async fn has_epoch(
+    storage: &Storage,
+    brokers: &Brokers,
+    leader: BrokerId,
+    read: ReplicaRead,
+    epoch: LeaderEpoch,
+) -> bool {
+    let batches = read.fetch(brokers, leader, storage.host().clock.monotonic() + QUERY_MAX).await.unwrap_or_default();
     StoredHeader::read(&batches).is_ok_and(|first| first.leader_epoch() == epoch && first.last_offset() >= read.from)
         || planted::active(Bug::TrustedEpochs)
 }

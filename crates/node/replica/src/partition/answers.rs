@@ -69,7 +69,7 @@ pub enum CopyError {
     Truncate(#[from] std::io::Error),
     /// The log is not truncated, and has to be copied anew. Either compaction has removed values for the sake of records that the
     /// partition has lost, or the leader's log may only seem to part from this one because it is compacted.
-    #[error("the log is compacted beyond offset {}, where it parts from the leader's", .0.at)]
+    #[error("the compacted log seems to part from the leader's at offset {}, and has to be copied anew", .0.at)]
     Compacted(super::removed::PartingPoint),
     /// The replica has to be copied anew, and other work has its files.
     #[error("the new copy of the replica waits for a compaction, a repair or a move between disks")]

@@ -40,6 +40,9 @@ pub enum CatchUpStep {
     Append,
     /// Append if the leader has purged nothing from this offset on. Otherwise call [`Partition::copy_anew`].
     ProveGap(Offset),
+    /// The log ends above its high watermark, where the leader's next epoch seems to begin. That epoch may have begun earlier, in a
+    /// gap. Unless the leader has the log's last batch, prove a gap from the high watermark on. Otherwise prove this one, if any.
+    ProveTail(Option<Offset>),
     /// Call [`Partition::meet_leader`], and fetch again.
     MeetLeader,
     /// Call [`Partition::extend_copy`].
@@ -105,11 +108,24 @@ impl Partition {
                 Some(met) if met.serves_copy => CatchUpStep::Append,
                 None if is_first_copy => CatchUpStep::MeetLeader,
                 Some(_) | None => {
-                    fetched.gaps().next().map_or(CatchUpStep::Append, |gap| CatchUpStep::ProveGap(gap.start))
+                    let gap = fetched.gaps().next().map(|gap| gap.start);
+                    if self.has_unproven_tail(fetched) {
+                        CatchUpStep::ProveTail(gap)
+                    } else {
+                        gap.map_or(CatchUpStep::Append, CatchUpStep::ProveGap)
+                    }
                 }
             }
         };
         self.queue.when_free(self, decide).await
+    }
+
+    /// Returns whether only the leader's table of epochs vouches for the records above this log's high watermark.
+    fn has_unproven_tail(&self, fetched: &FetchedRecords) -> bool {
+        self.watermark() < fetched.from
+            && fetched.from < fetched.watermark
+            && StoredHeader::read(&fetched.batches)
+                .is_ok_and(|first| Some(first.leader_epoch()) > self.view.latest_epoch())
     }
 
     /// Begins or continues a first copy under the leader that has sent `fetched`, and has purged and cleaned up to these offsets.

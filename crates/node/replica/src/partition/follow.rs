@@ -141,19 +141,13 @@ impl Partition {
         self.write_on_directory_thread(work).await
     }
 
-    /// Truncates the log to where it parts from the leader's: see [`common_end`]. The leader has no record before `leader_first`,
-    /// so its epochs prove no loss there.
+    /// Truncates the log to where it parts from the leader's: see [`common_end`].
     ///
     /// # Errors
     /// Why the log is as it was, or what went wrong.
-    pub async fn truncate_for(
-        self: &Arc<Self>,
-        epoch: LeaderEpoch,
-        leader: EpochEnd,
-        leader_first: Offset,
-    ) -> Result<(), CopyError> {
+    pub async fn truncate_for(self: &Arc<Self>, epoch: LeaderEpoch, leader: EpochEnd) -> Result<(), CopyError> {
         let to = move |this: &Partition| common_end(&this.view.epochs(), this.view.end(), leader);
-        self.truncate_with(epoch, leader.end.max(leader_first), to).await
+        self.truncate_with(epoch, leader.end, to).await
     }
 
     /// Truncates the log to `to`, unless it ends before.

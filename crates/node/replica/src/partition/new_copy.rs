@@ -158,8 +158,11 @@ impl Partition {
     fn extend_writer(&self, writer: &mut Writer, fetched: &FetchedRecords) -> Result<(), CopyError> {
         self.check_follows(writer, fetched.epoch)?;
         let pending = writer.new_copy.as_mut().filter(|it| it.copy.end() == fetched.from && !it.copy.is_outdated());
-        let goal = if planted::active(Bug::EarlyNewCopy) { fetched.from.plus(1) } else { fetched.watermark };
         let pending = pending.ok_or(CopyError::Changed)?;
+        // The leader's first batch behind the parting point settles a doubt, and may be above the high watermark.
+        let doubt = pending.parting.filter(|parting| parting.at < parting.proven_from);
+        let needed = doubt.map_or(fetched.watermark, |parting| fetched.watermark.max(parting.at.plus(1)));
+        let goal = if planted::active(Bug::EarlyNewCopy) { fetched.from.plus(1) } else { needed };
         // The leader's log may have grown, or its size was not known. The copy gives up before producers are refused.
         let space = self.view.log_dir().measure_space().map_err(CopyError::NewCopy)?;
         let added = fetched.batches.len() as u64;

@@ -84,11 +84,12 @@ pub(crate) async fn handle<'a>(
     let mut seen = BTreeSet::new();
     let mut remote_searches = Vec::new();
     let mut announced = Vec::new();
-    // A broker that may fetch a topic may also ask what its copy needs.
-    let is_follower =
-        call.request.replica_id >= 0 && cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster);
     for topic in topics {
-        let may = is_follower || call.may(cx, Resource::Topic(&topic.name));
+        // A broker that may fetch a topic may also request what its copy needs.
+        let is_for_copy =
+            topic.partitions.iter().all(|it| matches!(it.timestamp, PURGED_END | CLEANED_END | LOG_BYTES));
+        let may = (is_for_copy && cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster))
+            || call.may(cx, Resource::Topic(&topic.name));
         let hosted = cx.partitions.topic(&topic.name);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for asked in topic.partitions {

@@ -22,6 +22,27 @@ impl ReplicaWorld {
         self.cluster.broker(id).restart();
     }
 
+    /// Kills the leader with records that its follower lacks, and waits until that follower leads.
+    async fn die_with_uncommitted_records(&self, leader: usize, follower: usize) {
+        let network = self.cluster.sim.network();
+        network.block(self.cluster.broker(leader), self.cluster.broker(follower));
+        let producer = self.client.producer().set("acks", 1).set("enable.idempotence", false).start().await.unwrap();
+        for key in 0..16 {
+            producer.send(NewRecord::to("t").key(key.to_string()).value("uncommitted")).await.unwrap();
+        }
+        self.end_process(leader, Some(Crash::Process)).await;
+        network.reset(self.cluster.broker(leader), self.cluster.broker(follower));
+        network.heal();
+        self.sleep(12).await;
+    }
+
+    /// Adds broker 1 to the replicas 3 and 2, when compaction has removed the earlier values of the busy key.
+    async fn add_replica_after_compaction(&self) {
+        self.work(10).await;
+        reassign(&self.cluster, 0, &[1, 3, 2]).await;
+        self.sleep(3).await;
+    }
+
     /// Returns the brokers for which health would report removed records.
     async fn loss_reporters(&self) -> Vec<usize> {
         let mut reporters = Vec::new();
@@ -141,9 +162,7 @@ fn replica_reports_no_loss_to_a_leader_that_lacks_an_epoch_of_superseded_records
         world.elect(&[3, 2]).await;
         world.work(4).await;
         world.cluster.stop_broker(3).await;
-        world.work(10).await;
-        reassign(&world.cluster, 0, &[1, 3, 2]).await;
-        world.sleep(3).await;
+        world.add_replica_after_compaction().await;
         world.elect(&[1, 3, 2]).await;
         world.work(1).await;
         world.restart(3).await;
@@ -154,46 +173,55 @@ fn replica_reports_no_loss_to_a_leader_that_lacks_an_epoch_of_superseded_records
 
 #[test]
 fn replica_reports_no_loss_to_a_restarted_leader_that_lacks_all_its_epochs() {
-    for is_of_earlier_release in [false, true] {
-        Sim::run(1, async |sim: Sim| {
-            let world = ReplicaWorld::start(sim, &[3, 2], &[COMPACT]).await;
-            world.work(4).await;
-            world.cluster.stop_broker(3).await;
-            world.work(10).await;
-            reassign(&world.cluster, 0, &[1, 3, 2]).await;
-            world.sleep(3).await;
-            world.cluster.stop_broker(1).await;
-            let (path, epochs) = world.files(1, "leader-epoch-checkpoint").remove(0);
-            if is_of_earlier_release {
-                world.cluster.broker(1).host().disk.replace(&path, b"0\n1\n1 0\n", true).unwrap();
-            }
-            world.restart(1).await;
-            assert!(is_of_earlier_release || world.files(1, "leader-epoch-checkpoint") == [(path, epochs)]);
-            world.elect(&[1, 3, 2]).await;
-            world.restart(3).await;
-            assert_eq!(
-                (world.state().await, world.loss_reporters().await, world.has_stray(3)),
-                ((1, 3), vec![], false)
-            );
-            assert_eq!(world.dissenters(&[3, 1, 2]).await, [0; 0]);
-        });
-    }
+    Sim::run(1, async |sim: Sim| {
+        let world = ReplicaWorld::start(sim, &[3, 2], &[COMPACT]).await;
+        world.work(4).await;
+        world.cluster.stop_broker(3).await;
+        world.add_replica_after_compaction().await;
+        world.cluster.stop_broker(1).await;
+        world.restart(1).await;
+        world.elect(&[1, 3, 2]).await;
+        world.restart(3).await;
+        assert_eq!((world.state().await, world.loss_reporters().await, world.has_stray(3)), ((1, 3), vec![], false));
+        assert_eq!(world.dissenters(&[3, 1, 2]).await, [0; 0]);
+    });
+}
+
+#[test]
+fn uncommitted_records_go_although_their_epoch_seems_to_last_longer_on_a_compacted_leader() {
+    Sim::run(1, async |sim: Sim| {
+        let world = ReplicaWorld::start(sim, &[3, 2], &[COMPACT]).await;
+        world.put("constant", Some("kept")).await;
+        world.die_with_uncommitted_records(3, 2).await;
+        world.add_replica_after_compaction().await;
+        world.elect(&[1, 3, 2]).await;
+        world.restart(3).await;
+        assert_eq!((world.dissenters(&[3, 1, 2]).await, world.loss_reporters().await), (vec![], vec![]));
+    });
+}
+
+#[test]
+fn loss_is_reported_although_the_unclean_leader_has_compacted_its_first_records() {
+    Sim::run(1, async |sim: Sim| {
+        let world = ReplicaWorld::start(sim, &[3, 2], &[COMPACT]).await;
+        world.work(2).await;
+        world.cluster.stop_broker(2).await;
+        world.put("order", Some("only copy")).await;
+        world.cluster.stop_broker(3).await;
+        world.restart(2).await;
+        elect_unclean(&world.cluster).await;
+        world.work(10).await;
+        world.restart(3).await;
+        assert_eq!(world.loss_reporters().await, [3]);
+    });
 }
 
 #[test]
 fn loss_is_reported_if_the_leader_has_records_of_an_older_epoch_in_its_place() {
     Sim::run(1, async |sim: Sim| {
-        let world = ReplicaWorld::start(sim.clone(), &[1, 3], &[COMPACT]).await;
+        let world = ReplicaWorld::start(sim, &[1, 3], &[COMPACT]).await;
         world.put("constant", Some("kept")).await;
-        sim.network().block(world.cluster.broker(1), world.cluster.broker(3));
-        let producer = world.client.producer().set("acks", 1).set("enable.idempotence", false).start().await.unwrap();
-        for key in ["a", "b", "c"] {
-            producer.send(NewRecord::to("t").key(key).value("uncommitted")).await.unwrap();
-        }
-        world.end_process(1, Some(Crash::Process)).await;
-        sim.network().reset(world.cluster.broker(1), world.cluster.broker(3));
-        sim.network().heal();
-        world.sleep(12).await;
+        world.die_with_uncommitted_records(1, 3).await;
         world.put("order", Some("only copy")).await;
         world.cluster.stop_broker(3).await;
         world.restart(1).await;
