@@ -7,6 +7,7 @@ use super::operations::{Done, LeaderResponse, ask_bounds, carry_out, follow};
 use super::wait::Wait;
 use super::works::Works;
 use super::{Around, Lags, request};
+use crate::peers::outgoing::Toward;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
@@ -242,8 +243,7 @@ impl Fetcher {
                 self.works.begin(copied.in_tenure(behind.start()));
             }
             (effect, connection) => {
-                let data =
-                    data.zip(connection.clone()).map(|(fetched, connection)| LeaderResponse { fetched, connection });
+                let data = connection.clone().map(|connection| LeaderResponse { fetched: data, connection });
                 let around = self.around.clone();
                 self.works.begin(copied.in_tenure(carry_out(around, partition, copied.epoch, effect, data)));
             }
@@ -290,6 +290,9 @@ impl Fetcher {
         for topic in &response.responses {
             for data in &topic.partitions {
                 let id = PartitionId { topic: topic.topic_id, index: PartitionIndex(data.partition_index) };
+                if data.error_code == ErrorCode::TOPIC_AUTHORIZATION_FAILED.code() {
+                    self.around.control.outgoing().refusals(Toward::Brokers).warn(now, self.leader, "Fetch");
+                }
                 let Some(effect) = self.core.step(now, id, Event::Answered(found(data))) else { continue };
                 let fetched = match effect {
                     Effect::Append { epoch, from } => Some(FetchedRecords {

@@ -2,14 +2,15 @@
 
 use super::Around;
 use super::request::{self, EARLIEST, LATEST};
-use crate::peers::replica_reads::{CLEANED_END, PURGED_END};
+use crate::peers::replica_reads::{CLEANED_END, LOG_BYTES, PURGED_END, ReplicaRead};
 use bytes::Bytes;
 use ottla_client::Connection;
 use ottla_log::Refusal;
 use ottla_log::log::FollowError;
 use ottla_replica::fetch::{Effect, Event, PartitionId, Position};
-use ottla_replica::{CatchUpStep, CopyError, FetchedRecords, Partition, Unavailable};
+use ottla_replica::{CatchUpStep, CopyError, CopyPlan, FetchedRecords, PartingPoint, Partition, Unavailable};
 use ottla_wire::ErrorCode;
+use ottla_wire::batch::StoredHeader;
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,9 +28,10 @@ pub(super) struct Done {
     pub(super) event: Event,
 }
 
-/// A leader's records, with the connection that has brought them.
+/// A leader's response, with the connection that has brought it.
 pub(super) struct LeaderResponse {
-    pub(super) fetched: FetchedRecords,
+    /// None unless the effect is an append.
+    pub(super) fetched: Option<FetchedRecords>,
     pub(super) connection: Arc<Connection>,
 }
 
@@ -70,26 +72,32 @@ pub(super) async fn carry_out(
     partition: Arc<Partition>,
     epoch: LeaderEpoch,
     effect: Effect,
-    fetched: Option<LeaderResponse>,
+    response: Option<LeaderResponse>,
 ) -> Done {
+    let connection = response.as_ref().map(|response| response.connection.clone());
     let now = || around.host.clock.monotonic();
     // When an append of records began, plus the time for which it was throttled.
     let mut began = None;
-    let done = match (effect, fetched) {
-        (Effect::Append { .. }, Some(LeaderResponse { fetched, .. })) if around.saves_room(&partition) => {
+    let done = match (effect, response) {
+        (Effect::Append { .. }, Some(LeaderResponse { fetched: Some(fetched), .. }))
+            if around.saves_room(&partition) =>
+        {
             // The fetches go on, because retention needs the watermark and the log start that they bring.
             let taken = partition.append_fetched(FetchedRecords { batches: Bytes::new(), ..fetched }).await;
             drop(fetched.batches);
             around.host.sleep(FULL_DISK_PAUSE).await;
             taken
         }
-        (Effect::Append { .. }, Some(LeaderResponse { fetched, connection })) => {
+        (Effect::Append { .. }, Some(LeaderResponse { fetched: Some(fetched), connection })) => {
             let bytes = fetched.batches.len();
             let before = (bytes > 0).then(now);
             let appended = match partition.catch_up_step(&fetched).await {
                 CatchUpStep::Append => partition.append_fetched(fetched).await,
                 CatchUpStep::ProveGap(gap) => Box::pin(pass_gap(&around, &connection, &partition, fetched, gap)).await,
-                CatchUpStep::MeetLeader => Box::pin(meet_leader(&around, &connection, &partition, epoch)).await,
+                CatchUpStep::ProveTail(gap) => {
+                    Box::pin(pass_tail(&around, &connection, &partition, fetched, gap)).await
+                }
+                CatchUpStep::MeetLeader => Box::pin(meet_leader(&around, &connection, &partition, &fetched)).await,
                 CatchUpStep::ExtendCopy => Box::pin(partition.extend_copy(fetched)).await,
             };
             if let Some(before) = before {
@@ -107,7 +115,9 @@ pub(super) async fn carry_out(
         }
     };
     let done = match done {
-        Err(CopyError::Compacted(parting)) => Box::pin(copy_anew(&around, &partition, epoch, Some(parting))).await,
+        Err(CopyError::Compacted(parting)) => {
+            Box::pin(copy_anew(&around, connection.as_deref(), &partition, epoch, Some(parting))).await
+        }
         other => other,
     };
     let finished = finish(&partition, epoch, done.is_err().then_some(ErrorCode::UNKNOWN_SERVER_ERROR)).await;
@@ -132,9 +142,29 @@ async fn pass_gap(
     fetched: FetchedRecords,
     gap: Offset,
 ) -> Result<(), CopyError> {
-    match ask_compaction(around, connection, partition, fetched.epoch, PURGED_END).await? {
+    match ask_log_figure(around, connection, partition, fetched.epoch, PURGED_END).await? {
         Some(purged) if purged <= gap => partition.append_fetched(fetched).await,
-        Some(_) | None => copy_anew(around, partition, fetched.epoch, None).await,
+        Some(_) | None => copy_anew(around, Some(connection), partition, fetched.epoch, None).await,
+    }
+}
+
+/// Appends batches of a new leader epoch, if the leader has the follower's last batch or knows exactly where that batch's epoch ends.
+/// A leader that has copied compacted records does not, and its purged end covers them.
+async fn pass_tail(
+    around: &Around,
+    connection: &Connection,
+    partition: &Arc<Partition>,
+    fetched: FetchedRecords,
+    gap: Option<Offset>,
+) -> Result<(), CopyError> {
+    let deadline = around.host.clock.monotonic() + around.settings.timeout;
+    let read = ReplicaRead { partition: partition.id(), from: fetched.from.plus(-1), bytes_max: 1 };
+    let batches = read.fetch_over(connection, deadline).await.unwrap_or_default();
+    let has_tail =
+        StoredHeader::read(&batches).is_ok_and(|first| Some(first.leader_epoch()) == partition.view().latest_epoch());
+    match if has_tail { gap } else { Some(partition.watermark()) } {
+        Some(unproven) => pass_gap(around, connection, partition, fetched, unproven).await,
+        None => partition.append_fetched(fetched).await,
     }
 }
 
@@ -143,16 +173,15 @@ async fn meet_leader(
     around: &Around,
     connection: &Connection,
     partition: &Partition,
-    epoch: LeaderEpoch,
+    fetched: &FetchedRecords,
 ) -> Result<(), CopyError> {
-    let purged = ask_compaction(around, connection, partition, epoch, PURGED_END).await?;
-    let cleaned = ask_compaction(around, connection, partition, epoch, CLEANED_END).await?;
-    partition.meet_leader(epoch, purged, cleaned.unwrap_or(Offset(0))).await;
-    Ok(())
+    let purged = ask_log_figure(around, connection, partition, fetched.epoch, PURGED_END).await?;
+    let cleaned = ask_log_figure(around, connection, partition, fetched.epoch, CLEANED_END).await?;
+    partition.meet_leader(fetched, purged, cleaned.unwrap_or(Offset(0))).await
 }
 
-/// Queries [`PURGED_END`] or [`CLEANED_END`]. Returns None if the leader is Apache Kafka or an earlier build.
-async fn ask_compaction(
+/// Queries [`PURGED_END`], [`CLEANED_END`] or [`LOG_BYTES`]. Returns None if the leader is Apache Kafka or an earlier build.
+async fn ask_log_figure(
     around: &Around,
     connection: &Connection,
     partition: &Partition,
@@ -165,14 +194,24 @@ async fn ask_compaction(
     }
 }
 
+/// Copies the partition from its start: in place of a log that nobody relies on, or else beside the log.
 async fn copy_anew(
     around: &Around,
+    connection: Option<&Connection>,
     partition: &Arc<Partition>,
     epoch: LeaderEpoch,
-    parting: Option<Offset>,
+    parting: Option<PartingPoint>,
 ) -> Result<(), CopyError> {
+    if partition.discard_copy(epoch, parting, around.is_surplus(partition)).await? {
+        return Ok(());
+    }
+    let size = match connection {
+        Some(connection) => ask_log_figure(around, connection, partition, epoch, LOG_BYTES).await?,
+        None => None,
+    };
+    let plan = CopyPlan { epoch, parting, leader_bytes: size.and_then(|size| u64::try_from(size.0).ok()) };
     let taken = around.cleaner.take(partition).ok_or(CopyError::Busy)?;
-    partition.copy_anew(epoch, parting, Arc::new(taken)).await
+    partition.copy_anew(plan, Arc::new(taken)).await
 }
 
 /// Returns the result of an operation that has failed with `code`, or has succeeded, once the log is as durable as the

@@ -4,6 +4,7 @@ mod active;
 mod append;
 mod blocks;
 mod compaction;
+mod first_copy;
 mod flush;
 mod follow;
 mod gaps;
@@ -24,6 +25,7 @@ mod tests;
 
 pub use append::{Append, Appended};
 pub use compaction::Swapped;
+pub use first_copy::FirstCopy;
 pub use follow::{FollowError, Followed};
 pub use new_copy::{ExtendError, NewCopy};
 pub use recover::{OpenError, Opening};
@@ -79,6 +81,7 @@ pub struct Log {
     gaps: GapEnds,
     /// The offsets in the name of their file, if there is one.
     stored_gaps: Option<GapEnds>,
+    first_copy: Option<FirstCopy>,
     /// See [`Log::set_holds_deletions`].
     holds_deletions: bool,
     /// See [`Log::take_marked`].
@@ -153,6 +156,7 @@ impl Log {
             cleaned: None,
             gaps: GapEnds::at(Offset(0)),
             stored_gaps: None,
+            first_copy: None,
             holds_deletions: false,
             marked: Vec::new(),
             awaited_checkpoints: None,
@@ -278,6 +282,14 @@ impl Log {
     /// Removes expired producers (`producer.id.expiration.ms`).
     pub fn expire_producers(&mut self, now: WallClock) {
         self.producers.expire(self.expiry_time(now).0, self.config.producer_expiration_ms);
+        self.count_producers();
+    }
+
+    /// Removes expired producers after a follower has appended `batches`, as far as the producers of the process exceed `bytes_max`.
+    pub fn forget_history(&mut self, batches: &[u8], bytes_max: usize) {
+        let host = self.view.log_dir().host();
+        let excess_bytes = host.reserves.producers.bytes().saturating_sub(bytes_max);
+        self.producers.forget_history(batches, excess_bytes, host, &self.config);
         self.count_producers();
     }
 

@@ -8,6 +8,7 @@ use super::compaction::replacements;
 use super::follow::{FollowError, check_follows, check_gap};
 use super::gaps::GapEnds;
 use crate::compact::{CleanedSegment, OutputChain, remove_leftovers};
+use crate::config::LogConfig;
 use crate::dir::journal::{Awaited, Kind};
 use crate::dir::names::{CLEANED, LEADER_EPOCHS, SWAP};
 use crate::epochs::Epochs;
@@ -15,6 +16,7 @@ use crate::producers::{Facts, Producers, changes_cluster};
 use crate::stray;
 use crate::view::View;
 use ottla_host::WallClock;
+use ottla_host::reserves::PRODUCER_STATE_BYTES;
 use ottla_wire::batch::{BatchHeader, StoredBatches};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::io;
@@ -43,6 +45,7 @@ pub struct NewCopy {
     finished: Vec<CleanedSegment>,
     epochs: Epochs,
     producers: Producers,
+    config: Arc<LogConfig>,
     /// Keeps the journal from replaying entries of the former log into the new files.
     announced: Option<Awaited>,
 }
@@ -91,6 +94,13 @@ impl NewCopy {
         Ok(is_complete)
     }
 
+    /// Like [`Log::forget_history`]. The process counts the producers of the copy only once it is adopted.
+    pub fn forget_history(&mut self, batches: &[u8], bytes_max: usize) {
+        let host = self.view.log_dir().host();
+        let bytes = host.reserves.producers.bytes() + self.producers.iter().len() * PRODUCER_STATE_BYTES;
+        self.producers.forget_history(batches, bytes.saturating_sub(bytes_max), host, &self.config);
+    }
+
     fn push(&mut self, bytes: &[u8], header: &BatchHeader<'_>, facts: Option<Facts>) -> io::Result<()> {
         self.output.push(bytes, header)?;
         if changes_cluster(header.leader_epoch(), || self.last_epoch()) {
@@ -131,6 +141,7 @@ impl Log {
             finished: Vec::new(),
             epochs: Epochs::default(),
             producers: Producers::default(),
+            config: self.config.clone(),
             announced: self.journal().map(|journal| journal.await_newest()),
         })
     }

@@ -1,6 +1,7 @@
 //! The state of a log's idempotent and transactional producers (KIP-98, KIP-360, KIP-890).
 
 mod check;
+mod history;
 mod recall;
 pub(crate) mod snapshot;
 mod verify;
