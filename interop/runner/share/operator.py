@@ -54,9 +54,8 @@ def _redrive(address: str) -> None:
     queue.send([("gone", 0)])
     _reject(queue, 1)
     queue.set("errors.deadletterqueue.copy.record.enable=true")
-    queue.send([("copied", 1)])
     queue.site.tool("console-producer", "--topic", queue.name, "--reader-property", "parse.key=true", "--reader-property",
-                    "parse.headers=true", input_text="trace:7\twhole\t2\n")
+                    "parse.headers=true", input_text="trace:6\tcopied\t1\ntrace:7\twhole\t2\n")
     _reject(queue, 2)
     queue.site.tool("delete-records", "--offset-json-file", "/dev/stdin",
                     input_text='{"version":1,"partitions":[{"topic":"redriven","partition":0,"offset":2}]}')
@@ -65,7 +64,7 @@ def _redrive(address: str) -> None:
     equal(queue.groups("--redrive", "--dry-run"),
           gone + "2 dead letters would go back to redriven. The group audit also reads redriven and would see them again.\n")
     contains(queue.groups("--redrive", "--execute"), "2 dead letters went back to redriven.")
-    equal(_reject(queue, 2), ["redrive.count:1,redrive.letter:dlq.redriven-0@1\tcopied\t1",
+    equal(_reject(queue, 2), ["trace:6,redrive.count:1,redrive.letter:dlq.redriven-0@1\tcopied\t1",
                               "trace:7,redrive.count:1,redrive.letter:dlq.redriven-0@2\twhole\t2"])
     for count in (2, 3):
         queue.groups("--redrive", "--execute")

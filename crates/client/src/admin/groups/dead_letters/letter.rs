@@ -10,6 +10,8 @@ use std::collections::{BTreeMap, VecDeque};
 pub(super) const COUNT: &str = "redrive.count";
 /// The header that names the letter for which a record was sent back.
 pub(super) const LETTER: &str = "redrive.letter";
+/// Begins the names of the headers that the broker adds to a letter.
+const ERROR_PREFIX: &str = "__dlq.errors.";
 /// Letters of a partition among which a second letter for the same record is recognised.
 pub(super) const REMEMBERED: usize = 10_000;
 /// How far a producer's clock may be ahead of the broker's. A topic is not deleted, created and filled in this time.
@@ -72,7 +74,7 @@ pub(super) struct Letter {
     pub(super) offset: i64,
     pub(super) origin: Origin,
     identity: Identity,
-    /// The key and value that the broker has copied, if it has.
+    /// The record that the broker has copied, if it has.
     copy: Option<Content>,
     /// The copy is of a transaction that was open or aborted when the letter was written.
     is_uncommitted: bool,
@@ -81,7 +83,7 @@ pub(super) struct Letter {
 impl Letter {
     /// Returns None for a record that is no dead letter of `group`.
     pub(super) fn read(record: &Record<'_>, group: &str) -> Option<Letter> {
-        let text = |name| header(record, &format!("__dlq.errors.{name}"));
+        let text = |name| header(record, &format!("{ERROR_PREFIX}{name}"));
         if text("group")? != group {
             return None;
         }
@@ -92,7 +94,7 @@ impl Letter {
             offset: record.offset,
             origin: (place, text("offset")?.parse().ok()?),
             identity: exact_identity(mark).unwrap_or(Identity::Before(record.timestamp)),
-            copy: record.key.or(record.value).map(|_| Content { headers: Vec::new(), ..Content::of(record) }),
+            copy: record.key.or(record.value).map(|_| Content::copied_in(record)),
             is_uncommitted: mark.ends_with(":uncommitted"),
         })
     }
@@ -101,7 +103,7 @@ impl Letter {
         self.copy.is_some()
     }
 
-    /// Returns the record that the letter was written for, which has its headers, or else the copy.
+    /// Returns the record that the letter was written for, or else the copy.
     pub(super) fn content(&self, original: Option<&Original>) -> Result<Content, Obstacle> {
         match (original.filter(|record| self.stands_for(record)), &self.copy) {
             (Some(record), _) if record.is_aborted => Err(Obstacle::Aborted),
@@ -136,6 +138,12 @@ impl Content {
             headers: headers.map(|header| (header.key.to_vec(), header.value.map(<[u8]>::to_vec))).collect(),
             count: header(record, COUNT).and_then(|text| text.parse().ok()).unwrap_or(0),
         }
+    }
+
+    fn copied_in(letter: &Record<'_>) -> Content {
+        let mut copy = Content::of(letter);
+        copy.headers.retain(|(name, _)| !name.starts_with(ERROR_PREFIX.as_bytes()));
+        copy
     }
 }
 
