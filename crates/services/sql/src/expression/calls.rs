@@ -1,7 +1,7 @@
 //! Binds the calls of functions.
 
 use super::binder::{Binder, cast, constant, expect};
-use super::coercions::{as_timestamp, text_literal, type_literals};
+use super::coercions::{as_timestamp, cut_whole_literals, text_literal, type_literals};
 use super::spellings::interval;
 use super::{Expression, Operator};
 use crate::error::{Checked, Span, SqlError};
@@ -140,6 +140,7 @@ impl Binder<'_> {
         span: Span,
     ) -> Checked<Expression> {
         type_literals(&mut Vec::from_iter(&mut arguments));
+        cut_whole_literals(&mut Vec::from_iter(&mut arguments));
         let mut types: Vec<SqlType> = arguments.iter().map(|argument| argument.of.clone()).collect();
         if self.rules.has_wide_sums && function.name == "SUM" && types == [SqlType::Integer] {
             types = vec![SqlType::BigInt];

@@ -72,12 +72,28 @@ pub(super) fn convert_literal(operand: &mut Expression, to: &SqlType) -> Checked
     Ok(())
 }
 
+fn uncast(value: &Expression) -> &Expression {
+    if value.operator == Operator::Cast { &value.operands[0] } else { value }
+}
+
+/// Gives a literal time without microseconds the type of a cut time beside it. Otherwise a default, as in `COALESCE`, would make
+/// a stored time differ from its original.
+pub(super) fn cut_whole_literals(operands: &mut [&mut Expression]) {
+    if !operands.iter().any(|operand| operand.of.is_cut()) {
+        return;
+    }
+    for operand in operands.iter_mut().filter(|operand| operand.of.has_micros()) {
+        let time = text_literal(uncast(operand)).map(|text| parse_as(text, &operand.of));
+        if time.is_some_and(|time| time.is_ok_and(|time| !matches!(time, Value::Decimal(_)))) {
+            **operand = operand.clone().cast_to(&operand.of.cut());
+        }
+    }
+}
+
 /// As in PostgreSQL, a literal text is JSON beside JSON.
 pub(super) fn type_literals(operands: &mut [&mut Expression]) {
-    let is_literal = |value: &Expression| {
-        let uncast = if value.operator == Operator::Cast { &value.operands[0] } else { value };
-        value.of == SqlType::String && matches!(uncast.operator, Operator::Constant(_))
-    };
+    let is_literal =
+        |value: &Expression| value.of == SqlType::String && matches!(uncast(value).operator, Operator::Constant(_));
     let item = |of: &SqlType| if let SqlType::Array(items) = of { (**items).clone() } else { of.clone() };
     let Some(json) = operands.iter().map(|it| item(&it.of)).find(SqlType::has_json) else { return };
     operands.iter_mut().filter(|it| is_literal(it)).for_each(|literal| literal.of = json.clone());
@@ -86,6 +102,7 @@ pub(super) fn type_literals(operands: &mut [&mut Expression]) {
 /// Widens expressions to one type, and returns it.
 pub(super) fn unify(mut operands: Vec<&mut Expression>) -> Checked<SqlType> {
     type_literals(&mut operands);
+    cut_whole_literals(&mut operands);
     let others =
         operands.iter().find(|it| text_literal(it).is_none() && it.of != SqlType::Null).map(|it| it.of.clone());
     let mut common = SqlType::Null;

@@ -28,6 +28,8 @@ fn time_equals_its_stored_copy_wherever_values_are_compared() {
         "SELECT id FROM fine JOIN latest USING (taken)",
         "SELECT id FROM fine WHERE taken IN (SELECT taken FROM latest)",
         "SELECT id FROM fine WHERE taken = (SELECT MAX(taken) FROM (SELECT taken FROM latest) l)",
+        "SELECT id FROM fine WHERE taken = (SELECT COALESCE(MAX(taken), TIMESTAMP '1970-01-01 00:00:00') FROM latest)",
+        "SELECT f.id FROM fine f JOIN latest l ON f.taken = GREATEST(l.taken, TIMESTAMP '1970-01-01 00:00:00')",
         "SELECT f.id FROM fine f JOIN latest l ON l.k = f.id * 0 WHERE f.taken BETWEEN l.taken AND l.taken",
         "SELECT COUNT(*) + 1 AS id FROM (SELECT taken FROM fine INTERSECT SELECT taken FROM latest) both_have",
     ];
