@@ -74,7 +74,12 @@ impl WriterPatience {
     /// Returns whether these records, of which the first violates a constraint, may wait for later ones.
     pub(super) fn may_hold(&self, now: Monotonic, records: &[&(i64, Record)]) -> bool {
         let Some((first, record)) = records.first() else { return false };
-        let wait_max = if is_named_by_debezium(record) { LONG_WAIT } else { SHORT_WAIT };
+        let wait_max = match (is_named_by_debezium(record), self.may_reject) {
+            (true, _) => LONG_WAIT,
+            (false, false) => SHORT_WAIT,
+            // Skipping a held record restarts the task. Restarts in quick succession would back off for minutes.
+            (false, true) => return false,
+        };
         let is_overdue =
             self.violation.as_ref().is_some_and(|held| held.first >= *first && now - held.since >= wait_max);
         let bytes: usize = records.iter().map(|(_, record)| record.key.value.size() + record.value.value.size()).sum();
