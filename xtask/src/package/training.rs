@@ -89,7 +89,7 @@ fn llvm_major(version: &str) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use super::{ProfileChoice, check_hot_code, llvm_major, profile_path};
+    use super::{check_hot_code, llvm_major, profile_path};
     use crate::package::{Options, shell};
     use std::path::Path;
 
