@@ -11,6 +11,7 @@ import re
 from .. import processes
 from ..programs import ottla_binary
 from ..sql.site import SqlSite, single_node
+from ..sql.slt import FileRecord, file_records
 from .outcomes import CheckOutcome, printed_outcomes
 
 TESTS = "crates/services/sql/tests"
@@ -18,7 +19,6 @@ TESTS = "crates/services/sql/tests"
 DATA = "data.slt"
 DECLARED = re.compile(r"CREATE (?:STREAM|TABLE) (\w+) \(")
 READS_CLOCK = re.compile(r"NOW\(\)|CURRENT_|\bAGE\(\w+\)")
-RECORD = re.compile(r"^(?P<head>(?:statement|query) .*)\n(?P<sql>(?s:.*?))(?:\n----\n?(?P<rows>(?s:.*)))?\Z", re.M)
 
 
 def run(tree: pathlib.Path, folder: pathlib.Path) -> list[CheckOutcome]:
@@ -40,30 +40,29 @@ def _script(script: pathlib.Path) -> list[CheckOutcome]:
 def _queries(file: pathlib.Path, folder: pathlib.Path) -> list[CheckOutcome]:
     node, site = single_node(folder)
     node.start_new("ottla")
-    texts = [text for source in (file.with_name(DATA), file) for text in source.read_text().strip().split("\n\n")]
     outcomes, settings = [], ""
-    for record in filter(None, map(RECORD.search, texts)):
-        if "error" in record["head"] or READS_CLOCK.search(record["sql"]):
+    for record in file_records(file.with_name(DATA)) + file_records(file):
+        if "error" in record.head or READS_CLOCK.search(record.sql):
             continue
         # The crate's own tests run these files without a broker, so their declarations do not ask for topics.
-        for name in DECLARED.findall(record["sql"]):
+        for name in DECLARED.findall(record.sql):
             site.create_topic(name.upper(), 1)
         outcomes.append(_outcome(site, file.name, settings, record))
         # Each statement has a session of its own.
-        if record["sql"].startswith("SET "):
-            settings += f"{record['sql']};"
+        if record.sql.startswith("SET "):
+            settings += f"{record.sql};"
     assert outcomes, f"{file.name} has no record in the format of sqllogictest"
     return outcomes
 
 
-def _outcome(site: SqlSite, file: str, settings: str, record: re.Match[str]) -> CheckOutcome:
-    name = f"{file}: {' '.join(record['sql'].split())}"
-    done = site.attempt("sql", *site.registry, "--format=csv", "--no-marks", "--", settings + record["sql"])
-    if done.returncode != 0 or record["head"].startswith("statement"):
+def _outcome(site: SqlSite, file: str, settings: str, record: FileRecord) -> CheckOutcome:
+    name = f"{file}: {' '.join(record.sql.split())}"
+    done = site.attempt("sql", *site.registry, "--format=csv", "--no-marks", "--", settings + record.sql)
+    if done.returncode != 0 or record.head.startswith("statement"):
         return CheckOutcome(done.returncode == 0, f"{name}: {done.stderr}")
     # CSV has one spelling for null and for an empty text.
-    wanted = [re.sub(r"(?<![^|])(NULL|\(empty\))(?![^|])", "", row) for row in record["rows"].splitlines() if not row.startswith("warning: ")]
+    wanted = [re.sub(r"(?<![^|])(NULL|\(empty\))(?![^|])", "", row) for row in record.lines if not row.startswith("warning: ")]
     rows = ["|".join(row) for row in csv.reader(io.StringIO(done.stdout))][1:]
-    if "nosort" not in record["head"]:
+    if "nosort" not in record.head:
         wanted, rows = sorted(wanted), sorted(rows)
     return CheckOutcome(rows == wanted, f"{name}: {rows} instead of {wanted}")

@@ -8,11 +8,12 @@ import json
 import math
 import pathlib
 import re
-from collections.abc import Callable, Iterator
-from typing import Any, NamedTuple
+from collections.abc import Callable
+from typing import Any
 
 from .. import cache
 from ..lake.readers import DUCKDB
+from .slt import FileRecord, file_records
 
 FOLDER = pathlib.Path(__file__).parents[3] / "crates/services/sql/tests/queries"
 # With these, DuckDB divides and sorts as PostgreSQL does.
@@ -20,18 +21,8 @@ SETTINGS = {"autoinstall_known_extensions": False, "threads": 1, "integer_divisi
             "default_null_order": "nulls_last_on_asc_first_on_desc"}
 
 
-class FileRecord(NamedTuple):
-    head: str
-    sql: str
-    lines: list[str]
-
-
-def _records(file: pathlib.Path) -> Iterator[FileRecord]:
-    for text in file.read_text().strip().split("\n\n"):
-        head, _, rest = text.partition("\n")
-        sql, _, lines = rest.partition("\n----")
-        if head != "skipif duckdb":
-            yield FileRecord(head, sql, lines.strip().splitlines())
+def _records(file: pathlib.Path) -> list[FileRecord]:
+    return [record for record in file_records(file) if not record.skips_duckdb]
 
 
 def _interval(length: datetime.timedelta) -> str:
