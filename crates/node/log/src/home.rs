@@ -6,6 +6,7 @@ use crate::dir::{Claim, LogDir};
 use arc_swap::ArcSwap;
 use ottla_host::disk::Open;
 use ottla_host::{Disk, File};
+use ottla_wire::ids::Offset;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -17,6 +18,13 @@ pub(crate) struct Home {
     /// The claim of its records on a full disk.
     pub(crate) claim: Claim,
     first: Place,
+    damage_sink: OnceLock<Box<dyn DamageSink>>,
+}
+
+/// Takes the reports of readers that have met damage in the files of a log.
+pub trait DamageSink: Send + Sync + std::fmt::Debug {
+    /// Has the segment with `offset` verified from there on. It must not wait.
+    fn report(&self, offset: Offset);
 }
 
 /// A place that the partition has, or has had before it moved to another log directory.
@@ -38,7 +46,23 @@ impl Place {
 impl Home {
     pub(crate) fn new(log_dir: Arc<LogDir>, name: PartitionName, dir_name: &str) -> Home {
         let path = log_dir.path().join(dir_name);
-        Home { claim: Claim::of_topic(&name.topic), name, first: Place::new(log_dir, path) }
+        Home {
+            claim: Claim::of_topic(&name.topic),
+            name,
+            first: Place::new(log_dir, path),
+            damage_sink: OnceLock::new(),
+        }
+    }
+
+    /// Only the first sink counts.
+    pub(crate) fn set_damage_sink(&self, sink: Box<dyn DamageSink>) {
+        drop(self.damage_sink.set(sink));
+    }
+
+    pub(crate) fn report_damage(&self, offset: Offset) {
+        if let Some(sink) = self.damage_sink.get() {
+            sink.report(offset);
+        }
     }
 
     fn place(&self) -> &Place {

@@ -19,6 +19,7 @@ mod view;
 pub use config::{LogConfig, Tiering};
 pub use dir::names::PartitionName;
 pub use dir::{Claim, Flush, LogDir, PendingDeletion, SyncFailed};
+pub use home::DamageSink;
 pub use log::{Append, Appended, BehindError, Log, TierEnd};
 pub use producers::{EPOCH_JUMP, FirstBatch, Guard, Origin, Refusal};
 pub use segment::aborted::AbortedTransaction;

@@ -1,9 +1,14 @@
 //! Verifies the stored batches of a segment, which a broker otherwise sends without reading them.
+//!
+//! Its indexes and the producer snapshot at its end are derived from the batches. If those are intact, a wrong file is built again.
 
+use crate::config::LogConfig;
 use crate::dir::names::FileKind;
+use crate::producers::{Producers, snapshot};
 use crate::segment::Segment;
+use crate::segment::audit::{IndexAudit, IndexFiles};
 use crate::segment::lookup::Found;
-use crate::view::View;
+use crate::view::{ReadError, View};
 use ottla_host::File;
 use ottla_host::disk::read_exact_at;
 use ottla_wire::batch::{HEADER_SIZE, StoredBatches, StoredHeader};
@@ -71,6 +76,19 @@ pub struct Verification {
     from: Offset,
     /// The offset after the last intact batch.
     next: Offset,
+    config: Arc<LogConfig>,
+    /// Set by the first step, if that begins with the first byte of a closed segment.
+    audit: Option<IndexAudit>,
+    has_markers: bool,
+}
+
+/// The replacements for the wrong derived files of a segment. The segment itself holds those of its transaction index.
+#[derive(Debug)]
+pub struct DerivedFiles {
+    pub(crate) segment: Arc<Segment>,
+    pub(crate) indexes: Option<IndexFiles>,
+    /// A producer snapshot with its offset.
+    pub(crate) snapshot: Option<(i64, Vec<u8>)>,
 }
 
 /// Returns the base offsets of the closed segments.
@@ -90,8 +108,15 @@ pub(crate) fn is_unreadable(error: &io::Error) -> bool {
 }
 
 impl Verification {
-    pub(crate) fn new(view: Arc<View>, segment: Arc<Segment>, file: Arc<dyn File>, from: Offset) -> Verification {
-        Verification { next: Offset(segment.base()), view, segment, file, bytes: None, from }
+    pub(crate) fn new(
+        view: Arc<View>,
+        config: Arc<LogConfig>,
+        segment: Arc<Segment>,
+        file: Arc<dyn File>,
+        from: Offset,
+    ) -> Verification {
+        let next = Offset(segment.base());
+        Verification { view, segment, file, bytes: None, from, next, config, audit: None, has_markers: false }
     }
 
     /// Verifies the next batches. Call it on a thread that may wait.
@@ -120,9 +145,54 @@ impl Verification {
         Ok(VerifyStep::Intact(intact))
     }
 
-    fn locate(&self) -> io::Result<Range<u64>> {
+    /// Checks the derived files after [`VerifyStep::Done`]. Returns None if they are right, or if a part of the segment was skipped.
+    ///
+    /// # Errors
+    /// Returns an error of the disk.
+    pub fn check_derived(self) -> io::Result<Option<DerivedFiles>> {
+        let segments = self.view.segments();
+        let is_whole = self.from <= self.view.start().max(Offset(self.segment.base()));
+        let at = segments.iter().position(|segment| Arc::ptr_eq(segment, &self.segment));
+        let Some(at) = at.filter(|_| is_whole) else { return Ok(None) };
+        if self.has_markers || self.segment.has_aborted_index(self.view.home())? {
+            match self.view.prove_aborted(&segments[..=at]) {
+                Err(ReadError::Io(error)) => return Err(error),
+                // The damage lies in an earlier segment, which has its own verification.
+                Ok(_) | Err(ReadError::Damaged { .. } | ReadError::OutOfRange { .. } | ReadError::Tiered { .. }) => {}
+            }
+        }
+        let snapshot = match segments.get(at + 1) {
+            Some(next) => self.rebuild_snapshot(&segments[..=at], next.base())?.map(|bytes| (next.base(), bytes)),
+            None => None,
+        };
+        let files = DerivedFiles { segment: self.segment, indexes: self.audit.and_then(IndexAudit::finish), snapshot };
+        Ok(Some(files).filter(|it| it.indexes.is_some() || it.snapshot.is_some() || it.segment.has_rebuilt_aborted()))
+    }
+
+    /// Returns a new snapshot for the end of `segments`, if the one there is damaged.
+    fn rebuild_snapshot(&self, segments: &[Arc<Segment>], end: i64) -> io::Result<Option<Vec<u8>>> {
+        let home = self.view.home();
+        let exists = home.disk().stat(&home.file_path(end, FileKind::Snapshot))?.is_some();
+        if !exists || self.view.stored_snapshot(end)?.is_some() {
+            return Ok(None);
+        }
+        if !self.config.compact {
+            return Ok(Some(snapshot::write(&self.view.replay_producers(segments)?)));
+        }
+        // An older snapshot may have an open transaction whose marker compaction has removed since.
+        let mut producers = Producers::default();
+        segments.iter().try_for_each(|segment| self.view.replay_into(&mut producers, segment))?;
+        Ok(Some(snapshot::write(&producers)))
+    }
+
+    fn locate(&mut self) -> io::Result<Range<u64>> {
+        let is_closed = self.view.segments().last().is_some_and(|last| last.base() > self.segment.base());
         let size = self.segment.size();
         if self.from.0 <= self.segment.base() {
+            if is_closed {
+                let stored = IndexFiles::read(self.view.home(), &self.segment)?;
+                self.audit = Some(IndexAudit::new(&self.segment, &stored, self.config.index_interval_bytes));
+            }
             return Ok(0..size);
         }
         Ok(match self.segment.position_of(self.view.home(), self.from.0)? {
@@ -156,6 +226,8 @@ impl Verification {
                 break;
             }
             self.next = header.next_offset();
+            self.has_markers |= matches!(&header, StoredHeader::Current(header) if header.is_control());
+            self.audit.iter_mut().for_each(|audit| audit.pass(&header));
             intact += bytes.len() as u64;
         }
         intact

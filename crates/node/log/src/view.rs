@@ -5,6 +5,8 @@
 //! log_start ≤ local_start ≤ end                    the records between both starts are in the tier
 //! ```
 
+mod abort_proof;
+mod abort_replay;
 mod aborted;
 mod closed;
 mod last;
@@ -18,12 +20,14 @@ pub use last::LastBatch;
 use crate::dir::LogDir;
 use crate::dir::names::PartitionName;
 use crate::epochs::{EpochEnd, Epochs};
-use crate::home::Home;
+use crate::home::{DamageSink, Home};
 use crate::segment::Segment;
 use crate::segment::lookup::Found;
+use crate::verify::is_unreadable;
 use arc_swap::ArcSwap;
 use ottla_host::File;
 use ottla_host::planted::{self, Bug};
+use ottla_wire::batch::StoredBatches;
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::io;
 use std::path::PathBuf;
@@ -56,7 +60,7 @@ pub enum ReadError {
         /// First offset on this disk.
         local_start: Offset,
     },
-    /// The bytes in the file are not valid batches (KAFKA_STORAGE_ERROR); the partition should go offline.
+    /// The bytes in the file are not valid batches (KAFKA_STORAGE_ERROR). The log has reported the damage.
     #[error("segment {segment} is damaged at byte {position}")]
     Damaged {
         /// Base offset of the segment.
@@ -273,6 +277,34 @@ impl View {
         let _ = self.on_journalled.set(Hook(hook));
     }
 
+    /// Sets who takes [`View::report_damage`]. Only the first sink of a log counts.
+    pub fn set_damage_sink(&self, sink: Box<dyn DamageSink>) {
+        self.home.set_damage_sink(sink);
+    }
+
+    /// Has the segment with `offset` verified from there on, and repaired if it is damaged. The view reports its own failures.
+    /// A reader calls this if it cannot use the bytes of a slice.
+    pub fn report_damage(&self, offset: Offset) {
+        self.home.report_damage(offset);
+    }
+
+    /// Verifies a copy of a slice's bytes: the checksums, and the offsets that no checksum covers.
+    pub fn verify_copy(&self, slice: &Slice, bytes: &[u8]) -> Result<(), ReadError> {
+        let mut next = Offset(0);
+        let mut intact = 0;
+        for (header, batch) in StoredBatches::new(bytes).map_while(Result::ok) {
+            let is_wanted = (slice.first_offset..slice.end_offset).contains(&header.last_offset());
+            if header.offset() < next || !is_wanted || header.verify(batch).is_err() {
+                break;
+            }
+            next = header.next_offset();
+            intact += batch.len();
+        }
+        let Some(segment) = slice.segment.as_ref().filter(|_| intact < bytes.len()) else { return Ok(()) };
+        self.report_damage(slice.first_offset);
+        Err(ReadError::Damaged { segment: Offset(segment.base()), position: slice.position + intact as u64 })
+    }
+
     /// Returns the last stable offset for a high watermark: no record below it belongs to a transaction that is open or
     /// whose marker is not replicated yet.
     #[must_use]
@@ -347,9 +379,15 @@ impl View {
                 // The segment was removed or truncated during the read. The next attempt uses the new segments.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {}
-                Err(error) => return Err(ReadError::Io(error)),
+                Err(error) => {
+                    if is_unreadable(&error) {
+                        self.report_damage(from);
+                    }
+                    return Err(ReadError::Io(error));
+                }
             }
         }
+        self.report_damage(from.max(damage.0));
         Err(ReadError::Damaged { segment: damage.0, position: damage.1 })
     }
 

@@ -3,6 +3,7 @@
 
 pub mod fetch;
 mod partition;
+pub mod repair;
 pub mod state;
 mod submit;
 mod sync;

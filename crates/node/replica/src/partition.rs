@@ -86,7 +86,7 @@ pub struct Partition {
     /// What the writer's holder is to tell the state.
     reports: Reports,
     /// Of consumers, and of followers.
-    lowest_reads: [stalls::LowestRead; 2],
+    read_offsets: [stalls::ReadOffsets; 2],
     absences: deletions::Absences,
     /// The monotonic time in nanoseconds until which the log's last page counts as cached.
     tail_cached_until: AtomicU64,
@@ -142,10 +142,11 @@ impl Partition {
             queue: WriteQueue::new(log, replica),
             reports: Reports::default(),
             tail_cached_until: AtomicU64::new(0),
-            lowest_reads: Default::default(),
+            read_offsets: Default::default(),
             absences: deletions::Absences::default(),
             waiting: Waiting::default(),
         });
+        partition.view.set_damage_sink(Box::new(stalls::PartitionSink(partition.this.clone())));
         if context.durable {
             let weak = partition.this.clone();
             partition.view.on_journalled(Box::new(move || {

@@ -6,16 +6,26 @@ use crate::api::session::ClientSession;
 use ottla_messages::api::{Api, Request};
 use ottla_metadata::acl::Operation;
 use ottla_metadata::quota::Limited;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 /// Quota state of one request.
 #[derive(Default)]
 pub(crate) struct Throttle {
     wait_ms: AtomicU64,
+    is_exempt: AtomicBool,
 }
 
 impl Throttle {
+    /// Records that a broker has sent the request for its own replica, so that no quota applies.
+    pub(crate) fn exempt(&self) {
+        self.is_exempt.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_exempt(&self) -> bool {
+        self.is_exempt.load(Ordering::Relaxed)
+    }
+
     /// Records a throttle time caused by bytes sent or received.
     pub(crate) fn add(&self, wait: Duration) {
         self.wait_ms.fetch_max(millis(wait), Ordering::Relaxed);
@@ -35,7 +45,7 @@ pub(crate) fn settle(
     }
     let worked = session.pause.take_worked();
     // A follower also sends requests that clients send. Muting its connection would stop replication.
-    if operation != Operation::ClusterAction && !session.is_follower() {
+    if operation != Operation::ClusterAction && !session.is_follower() && !throttle.is_exempt() {
         throttle.add(cx.access.quotas.charge(session, client, Limited::RequestTime, worked.as_secs_f64() * 100.0));
     }
     let wait_ms = throttle.wait_ms.load(Ordering::Relaxed);

@@ -97,6 +97,8 @@ pub(crate) struct Control {
     outgoing: Outgoing,
     /// Taken alone, and never held across a wait.
     draft: Mutex<Draft>,
+    /// Held while a client's command is decided. So a heartbeat waits for one such decision at most.
+    client_turn: tokio::sync::Mutex<()>,
     quorum: OnceLock<Quorum>,
     /// Session timeouts of brokers.
     patience: Patience,
@@ -126,6 +128,7 @@ impl Control {
             rules: Controller::new(config),
             outgoing,
             draft: Mutex::new(Draft::Follower),
+            client_turn: tokio::sync::Mutex::default(),
             quorum: OnceLock::new(),
             patience: Patience {
                 session: Duration::from_millis(config.quorum.session_timeout_ms),
@@ -220,7 +223,10 @@ impl Control {
     /// # Errors
     /// As [`Control::submit`].
     pub(crate) async fn submit_within(&self, command: &Command, budget: Budget<'_>) -> Result<Answer, Refusal> {
-        let Decided { answer, last, is_alone } = self.decide(command, budget).await?;
+        let turn = self.client_turn.lock().await;
+        let queued = self.append(command, budget)?;
+        drop(turn);
+        let Decided { answer, last, is_alone } = self.await_commit(queued).await?;
         if is_alone {
             self.membership.until_followed(last).await?;
             if matches!(
@@ -245,11 +251,15 @@ impl Control {
     /// # Errors
     /// As [`Control::submit`].
     pub(crate) async fn commit(&self, command: &Command) -> Result<Answer, Refusal> {
-        Ok(self.decide(command, &|_| true).await?.answer)
+        let queued = self.append(command, &|_| true)?;
+        Ok(self.await_commit(queued).await?.answer)
     }
 
-    async fn decide(&self, command: &Command, budget: Budget<'_>) -> Result<Decided, Refusal> {
-        let Queued { decided, epoch, committed } = self.append(command, budget)?;
+    async fn await_commit(
+        &self,
+        queued: Queued<impl Future<Output = Result<Offset, AppendError>>>,
+    ) -> Result<Decided, Refusal> {
+        let Queued { decided, epoch, committed } = queued;
         match committed {
             Some(committed) => {
                 let appended = self.host.clock.monotonic();

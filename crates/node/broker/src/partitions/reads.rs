@@ -54,12 +54,17 @@ pub(crate) async fn read(partition: &Arc<Partition>, reading: ReadOptions) -> Lo
     }
 }
 
-/// Returns a copy of the batches, or None if the log was truncated under the read.
+/// Returns a verified copy of the batches, or None if the log was truncated under the read.
 pub(crate) async fn copy(partition: &Arc<Partition>, reading: ReadOptions) -> Result<Option<Vec<u8>>, FetchError> {
     let slice = read(partition, reading).await?.slice;
     let mut bytes = vec![0; slice.length as usize];
     let copied = slice.file.iter().try_for_each(|file| read_exact_at(&**file, &mut bytes, slice.position));
-    if slice.is_valid() { Ok(copied.map(|()| Some(bytes)).map_err(ReadError::Io)?) } else { Ok(None) }
+    if !slice.is_valid() {
+        return Ok(None);
+    }
+    copied.inspect_err(|_| partition.view().report_damage(slice.first_offset)).map_err(ReadError::Io)?;
+    partition.view().verify_copy(&slice, &bytes)?;
+    Ok(Some(bytes))
 }
 
 fn locate(partition: &Partition, reading: ReadOptions) -> LocalRead {
@@ -75,17 +80,19 @@ fn locate(partition: &Partition, reading: ReadOptions) -> LocalRead {
 async fn load_by(pool: &ReaderPool, partition: &Arc<Partition>, reading: ReadOptions) -> LocalRead {
     let host = partition.view().log_dir().host();
     let own = partition.clone();
-    let first = move || locate(&own, reading).and_then(|records| load_part(&records.slice, 0).map(|()| records));
+    let first = move || locate(&own, reading).and_then(|records| load_part(&own, &records.slice, 0).map(|()| records));
     let records = pool.run(host, first).await?;
     for from in (LOAD_BYTES..records.slice.length).step_by(LOAD_BYTES as usize) {
         let slice = records.slice.clone();
-        pool.run(host, move || load_part(&slice, from)).await?;
+        let own = partition.clone();
+        pool.run(host, move || load_part(&own, &slice, from)).await?;
     }
     Ok(records)
 }
 
-fn load_part(slice: &Slice, from: u32) -> Result<(), FetchError> {
+fn load_part(partition: &Partition, slice: &Slice, from: u32) -> Result<(), FetchError> {
     let Some(file) = &slice.file else { return Ok(()) };
     let length = (slice.length - from).min(LOAD_BYTES);
-    Ok(file.read_ahead(slice.position + u64::from(from), length.into()).map_err(ReadError::Io)?)
+    let loaded = file.read_ahead(slice.position + u64::from(from), length.into());
+    Ok(loaded.inspect_err(|_| partition.view().report_damage(slice.first_offset)).map_err(ReadError::Io)?)
 }

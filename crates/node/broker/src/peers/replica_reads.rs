@@ -57,6 +57,10 @@ impl ReplicaRead {
         let reply =
             connection.call(&request, Some(VERSION), deadline).await.map_err(|_| ErrorCode::NETWORK_EXCEPTION)?;
         let response = reply.body().map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
+        // Apache Kafka applies the quotas of clients, and sends a response without partitions.
+        if response.responses.is_empty() && response.throttle_time_ms > 0 {
+            return Err(ErrorCode::THROTTLING_QUOTA_EXCEEDED);
+        }
         let data = response
             .responses
             .iter()

@@ -6,6 +6,7 @@ use crate::peers::replica_reads::{CLEANED_END, LOG_BYTES, PURGED_END, ReplicaRea
 use bytes::Bytes;
 use ottla_client::Connection;
 use ottla_log::Refusal;
+use ottla_log::epochs::EpochEnd;
 use ottla_log::log::FollowError;
 use ottla_replica::fetch::{Effect, Event, PartitionId, Position};
 use ottla_replica::{CatchUpStep, CopyError, CopyPlan, FetchedRecords, PartingPoint, Partition, Unavailable};
@@ -79,12 +80,11 @@ pub(super) async fn carry_out(
     // When an append of records began, plus the time for which it was throttled.
     let mut began = None;
     let done = match (effect, response) {
-        (Effect::Append { .. }, Some(LeaderResponse { fetched: Some(fetched), .. }))
+        (Effect::Append { .. }, Some(LeaderResponse { fetched: Some(fetched), connection }))
             if around.saves_room(&partition) =>
         {
             // The fetches go on, because retention needs the watermark and the log start that they bring.
-            let taken = partition.append_fetched(FetchedRecords { batches: Bytes::new(), ..fetched }).await;
-            drop(fetched.batches);
+            let taken = Box::pin(take_offsets(&around, &connection, &partition, fetched)).await;
             around.host.sleep(FULL_DISK_PAUSE).await;
             taken
         }
@@ -106,7 +106,9 @@ pub(super) async fn carry_out(
             }
             appended
         }
-        (Effect::TruncateFor { epoch, leader }, _) => partition.truncate_for(epoch, leader).await,
+        (Effect::TruncateFor { epoch, leader }, _) => {
+            Box::pin(truncate_for(&around, connection.as_deref(), &partition, epoch, leader)).await
+        }
         (Effect::Truncate { epoch, to }, _) => partition.truncate_to(epoch, to).await,
         (Effect::Restart { epoch, at }, _) => partition.restart_at(epoch, at).await,
         // Querying the leader's offsets needs a connection. Without one, the partition starts over.
@@ -133,6 +135,44 @@ pub(super) async fn carry_out(
     finished
 }
 
+/// Takes the high watermark and the log start of a response, and drops its batches.
+async fn take_offsets(
+    around: &Around,
+    connection: &Connection,
+    partition: &Arc<Partition>,
+    mut fetched: FetchedRecords,
+) -> Result<(), CopyError> {
+    fetched.batches = Bytes::new();
+    match partition.catch_up_step(&fetched).await {
+        CatchUpStep::ProveTail(gap) => pass_tail(around, connection, partition, fetched, gap).await,
+        CatchUpStep::Append | CatchUpStep::ProveGap(_) | CatchUpStep::MeetLeader | CatchUpStep::ExtendCopy => {
+            partition.append_fetched(fetched).await
+        }
+    }
+}
+
+/// Truncates a log that parts from the leader's. Apache Kafka and earlier releases may have stretched the first epoch of a
+/// compacted log back to the log start. So a loss from there on is proven only from the leader's first batch on.
+async fn truncate_for(
+    around: &Around,
+    connection: Option<&Connection>,
+    partition: &Arc<Partition>,
+    epoch: LeaderEpoch,
+    leader: EpochEnd,
+) -> Result<(), CopyError> {
+    let mut proven_from = leader.end;
+    if leader.end <= partition.view().start() && partition.when_free(|log| log.may_have_gaps()).await {
+        let deadline = around.host.clock.monotonic() + around.settings.timeout;
+        let read = ReplicaRead { partition: partition.id(), from: leader.end, bytes_max: 1 };
+        let batches = match read.fetch_over(connection.ok_or(CopyError::Changed)?, deadline).await {
+            Err(code) if code.retriable() => return Err(CopyError::Changed),
+            fetched => fetched.unwrap_or_default(),
+        };
+        proven_from = StoredHeader::read(&batches).map_or(leader.end, |first| first.offset().max(leader.end));
+    }
+    partition.truncate_for(epoch, leader, proven_from).await
+}
+
 /// Appends compacted batches if the leader has purged nothing from `gap` on, and otherwise copies the partition anew. The leader
 /// has read the batches before this request, and its purged end only rises within an epoch.
 async fn pass_gap(
@@ -148,7 +188,7 @@ async fn pass_gap(
     }
 }
 
-/// Appends batches of a new leader epoch, if the leader has the follower's last batch or knows exactly where that batch's epoch ends.
+/// Takes a response that may commit the tail of the log, if the leader has the follower's last batch or knows exactly where that batch's epoch ends.
 /// A leader that has copied compacted records does not, and its purged end covers them.
 async fn pass_tail(
     around: &Around,

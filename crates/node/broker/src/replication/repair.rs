@@ -1,6 +1,4 @@
-//! Repairs damaged segments from other replicas, one at a time. [`Repair`] states which records that keeps.
-//!
-//! A damaged leader first hands its partition over, so that readers need not wait for the repair.
+//! Repairs damaged segments from other replicas, one at a time. [`RepairAttempt`] decides, and this file carries out its effects.
 
 use super::Around;
 use crate::partitions::hand_over;
@@ -14,72 +12,56 @@ use ottla_log::Log;
 use ottla_log::compact::{Group, Repair, RepairScope, RepairStep};
 use ottla_log::verify::SegmentDamage;
 use ottla_metadata::image::partition::DIRECTORY_LOST;
+use ottla_replica::repair::{CHANGE_MAX, RepairAttempt, RepairEffect, RepairError, RepairEvent, ReplicaSnapshot};
 use ottla_replica::{CheckpointKind, Partition};
+use ottla_wire::ErrorCode;
 use ottla_wire::batch::StoredBatches;
 use ottla_wire::ids::{BrokerId, Offset};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Pause between two looks for work.
-const PAUSE: Duration = Duration::from_secs(1);
-/// Time limit of a fetch, and of each wait for the partition.
+/// Time limit of a fetch.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// Time for which a leader appends nothing while the controller elects its successor.
-const CHANGE_MAX: Duration = Duration::from_secs(3);
 /// Bytes of one fetch.
 const FETCH_BYTES: i32 = 1 << 20;
+const CHANGED: RepairEvent = RepairEvent::Failed(RepairError::Changed);
 
-/// Why an attempt has failed.
-#[derive(Debug, thiserror::Error)]
-enum RepairError {
-    #[error("no other replica that is running and in sync has an intact batch at offset {0}")]
-    NoSource(Offset),
-    #[error(
-        "the replica on broker {0} lacks the record at offset {1}, of which this replica may have the last copy. \
-         If its key was deleted, remove this replica with `ottla reassign-partitions`, and add it again"
-    )]
-    Hole(BrokerId, Offset),
-    #[error("the records are not committed and synced yet, or this replica is out of sync")]
-    Unsettled,
-    #[error("a replica was compacted, truncated or moved meanwhile")]
-    Changed,
-    #[error("this broker leads a compacted partition of which a replica is out of sync; elect another leader")]
-    Leading,
-    #[error("the new segment cannot be written: {0}")]
-    Io(#[from] io::Error),
-}
-
-/// One attempt to repair a segment.
-struct RepairAttempt<'a> {
+/// The resources of one attempt.
+struct RepairDriver<'a> {
     around: &'a Around,
     storage: &'a Storage,
     brokers: &'a Brokers,
     partition: Arc<Partition>,
     damage: SegmentDamage,
-    scope: RepairScope,
     thread: String,
+    /// Keeps compaction and moves away from the log.
+    exclusion: Option<Box<dyn Send + Sync>>,
+    /// The replacements that are being written, and then their files.
+    repair: Option<Repair>,
+    group: Option<Group>,
 }
 
 /// Repairs segments for as long as the broker runs.
 pub(super) async fn run(around: Arc<Around>, storage: Arc<Storage>, brokers: Brokers) {
     loop {
-        around.host.sleep(PAUSE).await;
+        storage.damages.until_changed(&around.host).await;
         while let Some(known) = storage.damages.next_due(around.host.clock.monotonic()) {
             brokers.follow(&around.image.load_full());
             let KnownDamage { partition, damage, .. } = known.clone();
             let file = damage.path(partition.view());
-            let thread = format!("{} verifier", partition.view().log_dir().lane());
-            let mut attempt = RepairAttempt {
+            let driver = RepairDriver {
                 around: &around,
                 storage: &storage,
                 brokers: &brokers,
+                thread: format!("{} verifier", partition.view().log_dir().lane()),
                 partition,
                 damage,
-                scope: RepairScope::Segment,
-                thread,
+                exclusion: None,
+                repair: None,
+                group: None,
             };
-            match attempt.run().await {
+            match driver.run().await {
                 Ok(()) => tracing::info!(file = %file.display(), "damaged segment repaired from other replicas"),
                 Err(error) => storage.damages.postpone(known, error.to_string(), around.host.clock.monotonic()),
             }
@@ -92,158 +74,143 @@ fn is_not_copied(partition: &Partition) -> bool {
     partition.leads().is_err() || partition.absences().is_empty()
 }
 
-impl RepairAttempt<'_> {
-    async fn run(&mut self) -> Result<(), RepairError> {
-        let intact = self.intact_sources().await?;
-        if self.partition.leads().is_ok() && intact.iter().any(|id| self.is_in_sync(*id)) {
-            self.hand_over().await;
-        }
-        let _taken = self.storage.cleaner().take(&self.partition).ok_or(RepairError::Changed)?;
-        // This replica may have the only intact copy of another batch.
-        let sources = [self.others(), vec![self.around.node]].concat();
+impl RepairDriver<'_> {
+    async fn run(mut self) -> Result<(), RepairError> {
         let is_compactable = self.partition.when_free(|log| log.is_compactable(&self.damage)).await;
-        match self.replace(self.settle().await?, &sources).await {
-            // The others may have compacted the damaged batch, or too little is left to recognize it.
-            Err(RepairError::NoSource(_)) if is_compactable => {
-                self.scope = RepairScope::Prefix;
-                self.replace_from_any(self.settle().await?, &intact).await?;
-            }
-            replaced => replaced?,
+        let mut attempt = RepairAttempt::new(self.offset(), is_compactable);
+        let mut event = RepairEvent::Continued;
+        let failed = |error: io::Error| RepairError::Disk(error.to_string());
+        loop {
+            let outcome = match attempt.step(self.around.host.clock.monotonic(), &self.snapshot(), event) {
+                RepairEffect::Probe(source) => Ok(self.probe(source).await),
+                RepairEffect::HandOver => Ok(self.hand_over().await),
+                RepairEffect::Withdraw => {
+                    self.storage.withdraw_directory(&self.partition, &self.around.image.load());
+                    Ok(RepairEvent::Continued)
+                }
+                RepairEffect::Close(scope) => self.close(scope).await,
+                RepairEffect::Begin(scope, end) => self.begin(scope, end).await,
+                RepairEffect::Copy(source) => self.copy(source).await,
+                RepairEffect::Swap(scope) => self.swap(scope).await,
+                RepairEffect::Wait(until) => {
+                    self.around.host.tasks.sleep_until(until).await;
+                    Ok(RepairEvent::Continued)
+                }
+                RepairEffect::End(outcome) => return outcome.and(self.discard().await.map_err(failed)),
+            };
+            event = outcome.unwrap_or_else(|error| RepairEvent::Failed(failed(error)));
         }
-        self.storage.cleaner().forget(&self.partition);
-        Ok(self.on_log(|log, damage| log.unmark(damage)).await?)
     }
 
-    /// Returns the running brokers with another replica.
-    fn others(&self) -> Vec<BrokerId> {
+    /// Returns the first damaged offset that the log still serves.
+    fn offset(&self) -> Offset {
+        self.damage.offset.max(self.partition.view().start())
+    }
+
+    fn snapshot(&self) -> ReplicaSnapshot {
         let image = self.around.image.load();
         let fact = image.partition(self.partition.topic(), self.partition.index());
         let is_other =
             |id: &BrokerId| *id != self.around.node && image.broker(*id).is_some_and(|broker| broker.is_active());
-        fact.iter().flat_map(|fact| fact.replicas.as_slice()).copied().filter(is_other).collect()
-    }
-
-    fn is_in_sync(&self, broker: BrokerId) -> bool {
-        self.partition.absences().iter().all(|(absent, _)| *absent != broker)
-    }
-
-    /// Returns the replicas that can serve the damaged offset; there is at least one.
-    async fn intact_sources(&self) -> Result<Vec<BrokerId>, RepairError> {
-        let offset = self.damage.offset.max(self.partition.view().start());
-        let mut intact = Vec::new();
-        for broker in self.others() {
-            let batches = self.fetch(broker, offset).await;
-            let first = StoredBatches::new(&batches).next().and_then(Result::ok);
-            if first.is_some_and(|(header, bytes)| header.verify(bytes).is_ok()) {
-                intact.push(broker);
-            }
+        ReplicaSnapshot {
+            own: self.around.node,
+            leads: self.partition.leads().is_ok(),
+            others: fact.iter().flat_map(|fact| fact.replicas.as_slice()).copied().filter(is_other).collect(),
+            absent: self.partition.absences().into_iter().map(|(id, _)| id).collect(),
+            settled_end: self.partition.watermark().min(self.partition.recovery_point()),
         }
-        if intact.is_empty() { Err(RepairError::NoSource(offset)) } else { Ok(intact) }
     }
 
-    /// Returns a replica's batches, or none if it does not serve them.
-    async fn fetch(&self, broker: BrokerId, from: Offset) -> Bytes {
+    /// Returns a replica's batches, or the event that stands for its error.
+    async fn fetch(&self, source: BrokerId, from: Offset) -> Result<Bytes, RepairEvent> {
         let read = ReplicaRead { partition: self.partition.id(), from, bytes_max: FETCH_BYTES };
-        read.fetch(self.brokers, broker, self.around.host.clock.monotonic() + TIMEOUT).await.unwrap_or_default()
+        let fetched = read.fetch(self.brokers, source, self.around.host.clock.monotonic() + TIMEOUT).await;
+        fetched.map_err(|code| match code {
+            ErrorCode::KAFKA_STORAGE_ERROR | ErrorCode::OFFSET_OUT_OF_RANGE => RepairEvent::Lacking(from),
+            code => RepairEvent::Unanswered(code),
+        })
+    }
+
+    async fn probe(&self, source: BrokerId) -> RepairEvent {
+        let batches = match self.fetch(source, self.offset()).await {
+            Ok(batches) => batches,
+            Err(event) => return event,
+        };
+        let first = StoredBatches::new(&batches).next().and_then(Result::ok);
+        let is_intact = first.is_some_and(|(header, bytes)| header.verify(bytes).is_ok());
+        if is_intact { RepairEvent::Served } else { RepairEvent::Lacking(self.offset()) }
     }
 
     /// Has another member of the ISR elected, as for a full disk.
-    async fn hand_over(&self) {
+    async fn hand_over(&self) -> RepairEvent {
         if !self.around.image.load().metadata_version().has_directories() {
-            return;
+            return RepairEvent::Continued;
         }
         hand_over::prepare(&self.around.host, vec![self.partition.clone()], CHANGE_MAX).await;
         if self.partition.successor_behind().await.is_some() {
-            return;
+            return RepairEvent::Continued;
         }
         self.storage.tell_directory(&self.partition, DIRECTORY_LOST);
-        if !self.until(CHANGE_MAX, || self.partition.leads().is_err()).await {
-            // The pause is ending, so a later election could lose records with acks=1.
-            self.storage.withdraw_directory(&self.partition, &self.around.image.load());
-        }
+        RepairEvent::Offered
     }
 
-    /// Waits for a condition, and returns false after the timeout.
-    async fn until(&self, timeout: Duration, holds: impl Fn() -> bool) -> bool {
-        let deadline = self.around.host.clock.monotonic() + timeout;
-        while !holds() && self.around.host.clock.monotonic() < deadline {
-            self.around.host.sleep(PAUSE / 10).await;
-        }
-        holds()
-    }
-
-    /// Closes the segments to replace, waits until they are committed and synced, and returns their end.
-    async fn settle(&self) -> Result<Offset, RepairError> {
-        if self.scope == RepairScope::Prefix {
-            if !is_not_copied(&self.partition) {
-                return Err(RepairError::Leading);
-            }
-            // The source may have dropped values for the sake of any committed record.
-            if !self.until(TIMEOUT, || self.is_in_sync(self.around.node)).await {
-                return Err(RepairError::Unsettled);
-            }
+    async fn close(&mut self, scope: RepairScope) -> io::Result<RepairEvent> {
+        if self.exclusion.is_none() {
+            let Some(taken) = self.storage.cleaner().take(&self.partition) else { return Ok(CHANGED) };
+            self.exclusion = Some(Box::new(taken));
         }
         let now = self.around.host.clock.wall();
-        let scope = self.scope;
-        let end = self.on_log(move |log, damage| log.close_for_repair(damage, scope, now)).await?;
-        let is_settled =
-            self.until(TIMEOUT, || self.partition.watermark().min(self.partition.recovery_point()) >= end).await;
-        if is_settled { Ok(end) } else { Err(RepairError::Unsettled) }
+        self.on_log(move |log, damage| log.close_for_repair(damage, scope, now)).await.map(RepairEvent::Closed)
     }
 
-    async fn replace_from_any(&self, end: Offset, sources: &[BrokerId]) -> Result<(), RepairError> {
-        let mut outcome = Err(RepairError::NoSource(self.damage.offset));
-        for source in sources {
-            if outcome.is_err() && self.is_in_sync(*source) {
-                outcome = self.replace(end, &[*source]).await;
-            }
-        }
-        outcome
+    async fn begin(&mut self, scope: RepairScope, end: Offset) -> io::Result<RepairEvent> {
+        self.discard().await?;
+        self.repair = self.on_log(move |log, damage| log.begin_repair(damage, scope, end)).await?;
+        Ok(if self.repair.is_some() { RepairEvent::Continued } else { CHANGED })
     }
 
-    /// Replaces the segments before `end`. Each source is read until it fails, and then the next one.
-    async fn replace(&self, end: Offset, sources: &[BrokerId]) -> Result<(), RepairError> {
-        let host = &self.around.host;
-        let scope = self.scope;
-        let mut repair: Repair =
-            self.on_log(move |log, damage| log.begin_repair(damage, scope, end)).await?.ok_or(RepairError::Changed)?;
-        let mut sources = sources.to_vec();
-        let mut refusals = 0;
-        let outcome = loop {
-            let batches = self.fetch(sources[0], repair.needed()).await;
-            let step;
-            (step, repair) = on_thread(host, &self.thread, move || (repair.take(&batches), repair)).await;
-            match step {
-                Ok(RepairStep::Advanced) => refusals = 0,
-                Ok(RepairStep::Refused) if refusals == sources.len() => {
-                    break Err(RepairError::NoSource(repair.needed()));
-                }
-                Ok(RepairStep::Refused) => {
-                    refusals += 1;
-                    sources.rotate_left(1);
-                    // A follower learns the high watermark one fetch later.
-                    host.sleep(PAUSE).await;
-                }
-                Ok(RepairStep::Outdated) => break Err(RepairError::Changed),
-                Ok(RepairStep::Hole(offset)) => break Err(RepairError::Hole(sources[0], offset)),
-                Ok(RepairStep::Ready(group)) => break self.swap(group).await,
-                Err(error) => break Err(error.into()),
-            }
+    async fn copy(&mut self, source: BrokerId) -> io::Result<RepairEvent> {
+        let Some(needed) = self.repair.as_ref().map(Repair::needed) else { return Ok(CHANGED) };
+        let batches = match self.fetch(source, needed).await {
+            Ok(batches) => batches,
+            Err(event) => return Ok(event),
         };
-        let cleaned_up = on_thread(host, &self.thread, move || repair.clean_up()).await;
-        outcome.and(cleaned_up.map_err(RepairError::from))
+        let mut repair = self.repair.take();
+        let take = move || (repair.as_mut().map(|repair| repair.take(&batches)), repair);
+        let step;
+        (step, self.repair) = on_thread(&self.around.host, &self.thread, take).await;
+        Ok(match step.transpose()? {
+            Some(RepairStep::Advanced) => RepairEvent::Served,
+            Some(RepairStep::Refused) => RepairEvent::Lacking(needed),
+            Some(RepairStep::Outdated) | None => CHANGED,
+            Some(RepairStep::Hole(offset)) => RepairEvent::Failed(RepairError::Hole(source, offset)),
+            Some(RepairStep::Ready(group)) => {
+                self.group = Some(group);
+                RepairEvent::Copied
+            }
+        })
     }
 
-    async fn swap(&self, group: Group) -> Result<(), RepairError> {
-        let is_allowed: fn(&Partition) -> bool = match self.scope {
+    async fn swap(&mut self, scope: RepairScope) -> io::Result<RepairEvent> {
+        let Some(group) = self.group.take() else { return Ok(CHANGED) };
+        let is_allowed: fn(&Partition) -> bool = match scope {
             RepairScope::Segment => |_| true,
             RepairScope::Prefix => {
                 self.forget_compaction(group.end()).await?;
                 is_not_copied
             }
         };
-        let is_swapped = self.storage.swap_in(&self.partition, group, &self.thread, is_allowed).await?;
-        if is_swapped { Ok(()) } else { Err(RepairError::Changed) }
+        if !self.storage.swap_in(&self.partition, group, &self.thread, is_allowed).await? {
+            return Ok(CHANGED);
+        }
+        self.storage.cleaner().forget(&self.partition);
+        self.on_log(|log, damage| log.unmark(damage)).await.map(|()| RepairEvent::Continued)
+    }
+
+    /// Removes the replacements that were not swapped in.
+    async fn discard(&mut self) -> io::Result<()> {
+        let Some(repair) = self.repair.take() else { return Ok(()) };
+        on_thread(&self.around.host, &self.thread, move || repair.clean_up()).await
     }
 
     /// Prepares the log for segments that are compacted more, or less, than its own. The next compaction has to read all their keys,

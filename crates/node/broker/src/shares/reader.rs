@@ -269,7 +269,10 @@ impl<'a> Reader<'a> {
 
     fn fail(&mut self, position: u64, error: &dyn Display) {
         let offset = match &self.window {
-            Some(Window::Local(slice)) => slice.first_offset,
+            Some(Window::Local(slice)) => {
+                self.partition.view().report_damage(slice.first_offset);
+                slice.first_offset
+            }
             Some(Window::Remote(_, offset)) => *offset,
             None => Offset::default(),
         };

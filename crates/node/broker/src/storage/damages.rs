@@ -1,20 +1,25 @@
 //! The damaged segments of this broker, from their discovery until their repair.
 
-use ottla_host::{Backoff, Monotonic};
+use ottla_host::{Backoff, Host, Monotonic};
 use ottla_log::verify::SegmentDamage;
 use ottla_metadata::condition::DamagedSegment;
 use ottla_replica::Partition;
+use ottla_replica::fetch::PartitionId;
 use ottla_wire::ids::Offset;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tokio::sync::Notify;
 
 /// Most segments in a report, which is one string of the protocol.
 const REPORTED_MAX: usize = 8;
 /// Pauses between the attempts of a repair.
 const RETRIES: Backoff = Backoff::up_to(Duration::from_secs(2), Duration::from_secs(300));
+/// Interval at which known damage is reviewed, because its partition may have got another leader or other segments.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 /// Least pause before a replica that leads again hands over again. Its successor may be damaged too.
 const YIELD_PAUSE: Duration = Duration::from_secs(15);
 
@@ -42,18 +47,24 @@ impl KnownDamage {
 #[derive(Default)]
 pub(crate) struct Damages {
     known: Mutex<BTreeMap<PathBuf, KnownDamage>>,
-    /// Segments to verify soon, each by one of its offsets.
-    suspects: Mutex<Vec<(Arc<Partition>, Offset)>>,
+    added: Notify,
+    /// The fetch offsets of readers that have failed somewhere among them.
+    pub(super) retraced: Mutex<BTreeMap<PartitionId, RetracedReads>>,
+}
+
+/// The fetches of a partition that the verifier has yet to repeat.
+pub(super) struct RetracedReads {
+    pub(super) partition: Weak<Partition>,
+    pub(super) offsets: RangeInclusive<Offset>,
 }
 
 impl Damages {
-    /// Has a segment verified from `from` on.
-    pub(crate) fn suspect(&self, partition: &Arc<Partition>, from: Offset) {
-        self.suspects.lock().push((partition.clone(), from));
-    }
-
-    pub(super) fn next_suspect(&self) -> Option<(Arc<Partition>, Offset)> {
-        self.suspects.lock().pop()
+    /// Waits until a repair may be due.
+    pub(crate) async fn until_changed(&self, host: &Host) {
+        if self.known.lock().is_empty() {
+            return self.added.notified().await;
+        }
+        host.within(REVIEW_INTERVAL, self.added.notified()).await;
     }
 
     /// Adds a damaged segment, unless it is known.
@@ -67,6 +78,7 @@ impl Damages {
             let partition = partition.clone();
             KnownDamage { partition, damage, followed_at: None, path, failures: 0, last_failure: None, due: Monotonic::default() }
         });
+        self.added.notify_one();
     }
 
     /// Forgets the segments that have left their logs, and returns the one that has waited longest for a repair.
@@ -74,7 +86,7 @@ impl Damages {
         let is_gone = |it: &KnownDamage| it.partition.is_readable().is_err() || !it.damage.is_in(it.partition.view());
         let gone: Vec<_> = self.known.lock().extract_if(.., |_, known| is_gone(known)).collect();
         // A truncation or a move between disks keeps the bytes in a new segment.
-        gone.iter().for_each(|(_, known)| self.suspect(&known.partition, known.damage.offset));
+        gone.iter().for_each(|(_, known)| known.partition.view().report_damage(known.damage.offset));
         self.known.lock().values().filter(|known| known.is_due(now)).min_by_key(|known| known.due).cloned()
     }
 

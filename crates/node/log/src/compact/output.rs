@@ -5,12 +5,13 @@ use crate::dir::Flush;
 use crate::dir::names::{CLEANED, FileKind};
 use crate::dir::{Claim, LogDir};
 use crate::home::Home;
-use crate::segment::aborted::AbortedTransaction;
-use crate::segment::entry::{OffsetEntry, TimeEntry, to_bytes};
+use crate::segment::aborted::{self, AbortedTransaction};
+use crate::segment::audit::IndexBuilder;
+use crate::segment::entry::TimeEntry;
 use crate::view::View;
 use ottla_host::File;
 use ottla_host::disk::{Open, write_all_at};
-use ottla_wire::batch::{BatchHeader, NO_TIMESTAMP};
+use ottla_wire::batch::BatchHeader;
 use ottla_wire::ids::Offset;
 use std::io;
 use std::path::PathBuf;
@@ -55,10 +56,7 @@ pub(crate) struct Output {
     /// Bytes that follow them.
     pending: Vec<u8>,
     writeback_from: u64,
-    since_entry: u64,
-    offsets: Vec<OffsetEntry>,
-    times: Vec<TimeEntry>,
-    largest: TimeEntry,
+    indexes: IndexBuilder,
     aborted: Vec<AbortedTransaction>,
 }
 
@@ -91,10 +89,7 @@ impl Output {
             written: 0,
             pending: Vec::new(),
             writeback_from: 0,
-            since_entry: 0,
-            offsets: Vec::new(),
-            times: Vec::new(),
-            largest: TimeEntry { timestamp: NO_TIMESTAMP, relative: 0 },
+            indexes: IndexBuilder::new(),
             aborted: Vec::new(),
         })
     }
@@ -112,22 +107,9 @@ impl Output {
     /// Adds a batch, with its index entry where one is due.
     pub(crate) fn push(&mut self, batch: &[u8], header: &BatchHeader<'_>, config: &LogConfig) {
         let relative = (header.last_offset().0 - self.base) as u32;
-        if header.max_timestamp() > self.largest.timestamp {
-            self.largest = TimeEntry { timestamp: header.max_timestamp(), relative };
-        }
-        if self.since_entry > u64::from(config.index_interval_bytes) {
-            self.since_entry = 0;
-            self.offsets.push(OffsetEntry { relative, position: self.size() as u32 });
-            self.push_time();
-        }
-        self.since_entry += batch.len() as u64;
+        let entry = TimeEntry { timestamp: header.max_timestamp(), relative };
+        self.indexes.push(entry, batch.len(), config.index_interval_bytes);
         self.pending.extend_from_slice(batch);
-    }
-
-    fn push_time(&mut self) {
-        if self.times.last().map_or(NO_TIMESTAMP, |last| last.timestamp) < self.largest.timestamp {
-            self.times.push(self.largest);
-        }
     }
 
     /// Adds an entry to the transaction index.
@@ -159,7 +141,7 @@ impl Output {
     /// Completes the files and puts them on the device.
     pub(crate) fn finish(&mut self, home: &Home) -> io::Result<CleanedSegment> {
         self.write(0)?;
-        self.push_time();
+        let indexes = self.indexes.finish();
         let mut files = vec![Arc::clone(&self.file)];
         let mut add = |kind, bytes: &[u8]| -> io::Result<()> {
             let file = home.disk().open(&aside(home, self.base, kind, CLEANED), Open::Create)?;
@@ -168,11 +150,10 @@ impl Output {
             files.push(file);
             Ok(())
         };
-        add(FileKind::OffsetIndex, &to_bytes(&self.offsets))?;
-        add(FileKind::TimeIndex, &to_bytes(&self.times))?;
+        add(FileKind::OffsetIndex, &indexes.offsets)?;
+        add(FileKind::TimeIndex, &indexes.times)?;
         if !self.aborted.is_empty() {
-            let bytes: Vec<u8> = self.aborted.iter().flat_map(|aborted| aborted.to_bytes()).collect();
-            add(FileKind::TransactionIndex, &bytes)?;
+            add(FileKind::TransactionIndex, &aborted::serialize(&self.aborted))?;
         }
         let dirs = vec![home.path().to_path_buf()];
         let flush = Flush { through: Offset(0), files, dirs, entries: None };
@@ -180,7 +161,7 @@ impl Output {
         Ok(CleanedSegment {
             base: self.base,
             size: self.written,
-            largest_timestamp: self.largest.timestamp,
+            largest_timestamp: self.indexes.largest_timestamp(),
             has_aborted: !self.aborted.is_empty(),
         })
     }

@@ -189,8 +189,8 @@ impl Repair {
                 return Ok(step);
             }
         } else if !planted::active(Bug::ForgottenRepairedAbort) {
-            // These transactions may have begun in earlier segments.
-            for entry in self.originals[0].all_aborted(self.view.home())? {
+            // These transactions may have begun in earlier segments. The first reader proves them.
+            for entry in self.originals[0].unproven_aborted(self.view.home())? {
                 self.output.push_aborted(entry);
             }
         }

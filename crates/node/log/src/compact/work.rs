@@ -150,9 +150,10 @@ pub fn inflated_bytes_max(reserves: &Reserves) -> usize {
 fn of_read(error: ReadError) -> CompactError {
     match error {
         ReadError::Io(error) => CompactError::Io(error),
-        ReadError::OutOfRange { .. } | ReadError::Tiered { .. } | ReadError::Damaged { .. } => {
-            CompactError::Io(io::Error::other(error))
+        ReadError::Damaged { segment, position } => {
+            CompactError::Damaged { segment, position, what: "its aborted transactions cannot be proven".to_owned() }
         }
+        ReadError::OutOfRange { .. } | ReadError::Tiered { .. } => CompactError::Io(io::Error::other(error)),
     }
 }
 

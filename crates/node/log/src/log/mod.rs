@@ -4,6 +4,7 @@ mod active;
 mod append;
 mod blocks;
 mod compaction;
+mod epoch_check;
 mod first_copy;
 mod flush;
 mod follow;

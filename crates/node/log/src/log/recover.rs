@@ -115,6 +115,7 @@ impl Log {
         let mut log = open_stored(home, found, opening, config, now).map_err(failed)?;
         log.marked.extend(marked);
         log.load_gaps(&names, opening.last_end).map_err(failed)?;
+        log.check_epochs().map_err(failed)?;
         log.load_first_copy(&names, opening.last_end).map_err(failed)?;
         dir.note_opened(name);
         Ok(log)

@@ -4,9 +4,9 @@ use super::Log;
 use super::recover::damage::mark_name;
 use crate::compact::{Repair, RepairScope};
 use crate::dir::names::FileKind;
-use crate::segment::Segment;
 use crate::segment::device::FromDevice;
-use crate::verify::{SegmentDamage, Verification};
+use crate::segment::{Segment, UNKNOWN};
+use crate::verify::{DerivedFiles, SegmentDamage, Verification};
 use ottla_host::disk::Open;
 use ottla_host::{File, WallClock};
 use ottla_wire::ids::Offset;
@@ -38,7 +38,42 @@ impl Log {
         if source == VerifySource::Device && self.is_settled(segment) {
             file = Arc::new(FromDevice(self.home().disk().open(&path, Open::Durable)?));
         }
-        Ok(Some(Verification::new(self.view.clone(), segment.clone(), file, from)))
+        Ok(Some(Verification::new(self.view.clone(), self.config.clone(), segment.clone(), file, from)))
+    }
+
+    /// Replaces the wrong derived files of a segment, unless it has left the log. Each file changes in one step.
+    pub fn store_derived(&mut self, files: &DerivedFiles) -> io::Result<()> {
+        let segment = &files.segment;
+        if self.takes_nothing() || !self.view.segments().iter().any(|own| Arc::ptr_eq(own, segment)) {
+            return Ok(());
+        }
+        self.entries.change();
+        let home = self.home();
+        let replace = |base, kind, bytes: &[u8]| home.disk().replace(&home.file_path(base, kind), bytes, true);
+        let mut rebuilt = Vec::new();
+        if let Some(indexes) = &files.indexes {
+            let mut tail = segment.tail_mut();
+            (tail.offsets_stored, tail.times_stored) = (UNKNOWN, UNKNOWN);
+            drop(tail);
+            replace(segment.base(), FileKind::TimeIndex, &indexes.times)?;
+            replace(segment.base(), FileKind::OffsetIndex, &indexes.offsets)?;
+            segment.close_files();
+            rebuilt.push("offset and time indexes");
+        }
+        if segment.store_aborted(home)? {
+            rebuilt.push("transaction index");
+        }
+        if let Some((offset, bytes)) = &files.snapshot {
+            replace(*offset, FileKind::Snapshot, bytes)?;
+            rebuilt.push("producer snapshot");
+        }
+        if !rebuilt.is_empty() {
+            tracing::warn!(
+                segment = %home.file_path(segment.base(), FileKind::Log).display(), files = rebuilt.join(", "),
+                "derived files rebuilt, because they did not match their intact segment; check the disk if this repeats"
+            );
+        }
+        Ok(())
     }
 
     /// Returns whether a segment is closed and synced.

@@ -1,6 +1,7 @@
 //! Rebuilds producer state and leader epochs from producer snapshots and batch headers.
 
 use super::Log;
+use super::epoch_check::BatchEpochs;
 use crate::dir::names::FileKind;
 use crate::epochs::Epochs;
 use crate::producers::snapshot::{self, SnapshotError};
@@ -8,7 +9,7 @@ use crate::producers::{Facts, Producers, changes_cluster};
 use crate::segment::Segment;
 use crate::segment::aborted::AbortedTransaction;
 use crate::segment::lookup::Found;
-use crate::segment::scan::{REPLAY, Scan};
+use crate::segment::scan::{REPLAY, Scan, Stop};
 use crate::view::marker_at;
 use ottla_host::{File, WallClock};
 use ottla_wire::batch::{HEADER_SIZE, StoredHeader};
@@ -73,6 +74,10 @@ impl Log {
                 Err(error) => {
                     tracing::warn!(file = %path.display(), %error, "producer snapshot dropped");
                     self.home().disk().remove_file(&path)?;
+                    // An older snapshot may have an open transaction whose marker compaction has removed since.
+                    if self.config.compact {
+                        offsets.clear();
+                    }
                 }
             }
         }
@@ -113,17 +118,25 @@ impl Log {
     /// Rebuilds the leader epochs from the headers of all batches. Each epoch starts at its first batch. If it started in
     /// a gap before that, followers and consumers of an earlier epoch would take their records for lost.
     pub(super) fn replay_epochs(&mut self) -> io::Result<()> {
-        let mut epochs = Epochs::default();
+        let epochs = self.read_batch_epochs()?.epochs;
+        self.update_epochs(|known| std::mem::replace(known, epochs.clone()) != epochs);
+        Ok(())
+    }
+
+    pub(super) fn read_batch_epochs(&self) -> io::Result<BatchEpochs> {
+        let mut found = BatchEpochs { epochs: Epochs::default(), is_sound: true, misfits: 0 };
         for segment in self.view.segments().iter().filter(|segment| segment.size() > 0) {
             let file = segment.log_file(self.home())?;
             let room = usize::try_from(segment.size()).unwrap_or(REPLAY).clamp(64, REPLAY);
             let mut scan = Scan::new(&*file, 0, segment.size(), vec![0; room]);
             while let Some((_, header)) = scan.next()? {
-                note_epoch(&mut epochs, header.leader_epoch(), header.offset());
+                note_epoch(&mut found.epochs, header.leader_epoch(), header.offset());
+                found.is_sound &= found.epochs.latest().is_none_or(|latest| latest.epoch == header.leader_epoch());
+                found.misfits += usize::from(self.contradicts_epochs(&header));
             }
+            found.is_sound &= scan.stop() == Stop::End;
         }
-        self.update_epochs(|known| std::mem::replace(known, epochs.clone()) != epochs);
-        Ok(())
+        Ok(found)
     }
 
     /// `previous` is the leader epoch of the batch that was replayed last.
@@ -133,7 +146,7 @@ impl Log {
             Found::Behind | Found::Damaged(_) => return Ok(()),
         };
         let file = segment.log_file(self.home())?;
-        let mut known = segment.all_aborted(self.home())?;
+        let mut known = segment.unproven_aborted(self.home())?;
         let room = usize::try_from(segment.size() - start).unwrap_or(REPLAY).clamp(64, REPLAY);
         let mut scan = Scan::new(&*file, start, segment.size(), vec![0; room]);
         let mut epochs = self.view.epochs().as_ref().clone();

@@ -1,12 +1,15 @@
 //! The transaction index: aborted transactions of a segment, 34 bytes each.
+//!
+//! Readers get only entries that are proven; `view/abort_proof.rs` says how.
 
-use super::{Segment, UNKNOWN};
+use super::Segment;
 use crate::dir::names::FileKind;
 use crate::home::Home;
+use crate::verify::is_unreadable;
 use ottla_host::disk::{Open, read_exact_at};
 use ottla_wire::ids::{Offset, ProducerId};
 use std::io;
-use std::sync::atomic::Ordering;
+use std::sync::{MutexGuard, PoisonError};
 
 /// Bytes of an entry.
 const SIZE: usize = 34;
@@ -26,8 +29,50 @@ pub struct AbortedTransaction {
     pub last_stable_offset: Offset,
 }
 
+/// What is known of the transaction index of a segment.
+#[derive(Clone, Debug)]
+pub(super) struct AbortedIndex {
+    /// Entries in the file; None until the file is looked up.
+    count: Option<u32>,
+    /// Whether the segment has, or has had, a file or proven entries.
+    exists: bool,
+    proof: IndexProof,
+}
+
+#[derive(Clone, Debug)]
+enum IndexProof {
+    /// The file was not compared with the batches. The writer has added these entries meanwhile.
+    Pending(Vec<AbortedTransaction>),
+    /// The file is right if it has this digest.
+    Digest(u64),
+    /// The file is wrong, and these entries are right.
+    Rebuilt(Vec<AbortedTransaction>),
+}
+
+/// Continues a digest, which is 0 for no bytes. Each step is reversible, so a change within one word always changes the result.
+fn digest(former: u64, bytes: &[u8]) -> u64 {
+    let words = bytes.as_chunks::<2>().0.iter().map(|word| u64::from(u16::from_be_bytes(*word)));
+    words.fold(former, |sum, word| (sum.rotate_left(23) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15))
+}
+
+/// Returns the entries in the bytes of a file.
+pub(crate) fn parse(bytes: &[u8]) -> Vec<AbortedTransaction> {
+    bytes.chunks_exact(SIZE).map(AbortedTransaction::from_bytes).collect()
+}
+
+/// Returns the bytes of a file.
+pub(crate) fn serialize(entries: &[AbortedTransaction]) -> Vec<u8> {
+    entries.iter().flat_map(|entry| entry.to_bytes()).collect()
+}
+
+impl AbortedIndex {
+    pub(super) const EMPTY: AbortedIndex = AbortedIndex { count: Some(0), exists: false, proof: IndexProof::Digest(0) };
+    pub(super) const UNREAD: AbortedIndex =
+        AbortedIndex { count: None, exists: false, proof: IndexProof::Pending(Vec::new()) };
+}
+
 impl AbortedTransaction {
-    pub(crate) fn to_bytes(self) -> [u8; SIZE] {
+    fn to_bytes(self) -> [u8; SIZE] {
         let mut bytes = [0; SIZE];
         let fields = [self.producer_id.0, self.first_offset.0, self.last_offset.0, self.last_stable_offset.0];
         for (field, chunk) in fields.iter().zip(bytes[2..].chunks_exact_mut(8)) {
@@ -51,17 +96,24 @@ impl AbortedTransaction {
 }
 
 impl Segment {
-    /// Entries of the transaction index.
+    pub(super) fn aborted_index(&self) -> MutexGuard<'_, AbortedIndex> {
+        self.aborted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits until no other thread proves the index. The value is the position of a damaged batch that prevents the proof.
+    pub(crate) fn lock_abort_proof(&self) -> MutexGuard<'_, Option<u64>> {
+        self.abort_proof.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the number of entries in the file.
     fn aborted_count(&self, home: &Home) -> io::Result<u32> {
-        let known = self.aborted.load(Ordering::Acquire);
-        if known != UNKNOWN {
+        if let Some(known) = self.aborted_index().count {
             return Ok(known);
         }
-        let len =
-            home.disk().stat(&home.file_path(self.base(), FileKind::TransactionIndex))?.map_or(0, |stat| stat.len);
-        let count = (len.min(BYTES_MAX) / SIZE as u64) as u32;
-        self.aborted.store(count, Ordering::Release);
-        Ok(count)
+        let stat = home.disk().stat(&home.file_path(self.base(), FileKind::TransactionIndex))?;
+        let mut index = self.aborted_index();
+        index.exists |= stat.is_some();
+        Ok(*index.count.get_or_insert(stat.map_or(0, |stat| (stat.len.min(BYTES_MAX) / SIZE as u64) as u32)))
     }
 
     /// Whether the transaction index has entries.
@@ -69,46 +121,120 @@ impl Segment {
         Ok(self.aborted_count(home)? > 0)
     }
 
+    /// Returns whether the segment has a transaction index, which may be empty.
+    pub(crate) fn has_aborted_index(&self, home: &Home) -> io::Result<bool> {
+        Ok(self.has_aborted(home)? || self.aborted_index().exists)
+    }
+
+    /// Returns whether the right entries are only in memory.
+    pub(crate) fn has_rebuilt_aborted(&self) -> bool {
+        matches!(self.aborted_index().proof, IndexProof::Rebuilt(_))
+    }
+
     /// Appends an aborted transaction. Called by the writer when the marker has been written.
     pub(crate) fn add_aborted(&self, home: &Home, entry: AbortedTransaction) -> io::Result<()> {
         let count = self.aborted_count(home)?;
         let file = home.disk().open(&home.file_path(self.base(), FileKind::TransactionIndex), Open::Create)?;
         home.write_derived(&*file, &entry.to_bytes(), u64::from(count) * SIZE as u64)?;
-        self.aborted.store(count + 1, Ordering::Release);
+        let mut index = self.aborted_index();
+        index.count = Some(count + 1);
+        index.exists = true;
+        match &mut index.proof {
+            IndexProof::Digest(sum) => *sum = digest(*sum, &entry.to_bytes()),
+            // A proof may have read the marker already.
+            IndexProof::Rebuilt(entries) if entries.last().is_some_and(|it| it.last_offset >= entry.last_offset) => {}
+            IndexProof::Pending(entries) | IndexProof::Rebuilt(entries) => entries.push(entry),
+        }
         Ok(())
     }
 
-    /// All aborted transactions of the segment, in the order of their markers.
-    pub(crate) fn all_aborted(&self, home: &Home) -> io::Result<Vec<AbortedTransaction>> {
-        let of_retired = || self.retired.get().map(|retired| retired.aborted.clone());
-        if let Some(aborted) = of_retired() {
-            return Ok(aborted);
+    /// Returns the aborted transactions in the order of their markers, or None if they are not proven.
+    pub(crate) fn proven_aborted(&self, home: &Home) -> io::Result<Option<Vec<AbortedTransaction>>> {
+        let (count, sum) = match &*self.aborted_index() {
+            AbortedIndex { proof: IndexProof::Pending(_), .. } => return Ok(None),
+            AbortedIndex { proof: IndexProof::Rebuilt(entries), .. } => return Ok(Some(entries.clone())),
+            AbortedIndex { proof: IndexProof::Digest(sum), count, .. } => (count.unwrap_or(0), *sum),
+        };
+        let bytes = self.read_aborted(home, count)?;
+        if digest(0, &bytes) == sum {
+            return Ok(Some(parse(&bytes)));
         }
-        let read = self.read_aborted(home);
-        of_retired().map_or(read, Ok)
+        let mut index = self.aborted_index();
+        if matches!(index.proof, IndexProof::Digest(_)) {
+            index.proof = IndexProof::Pending(Vec::new());
+        }
+        Ok(None)
     }
 
-    fn read_aborted(&self, home: &Home) -> io::Result<Vec<AbortedTransaction>> {
-        let count = self.aborted_count(home)? as usize;
+    /// Ends a proof, which has found these entries for the markers before `end`. Returns all entries.
+    pub(crate) fn accept_aborted(
+        &self,
+        mut entries: Vec<AbortedTransaction>,
+        end: i64,
+        is_file_right: bool,
+    ) -> Vec<AbortedTransaction> {
+        let mut index = self.aborted_index();
+        if let IndexProof::Pending(added) = &index.proof {
+            entries.extend(added.iter().filter(|entry| entry.last_offset.0 >= end));
+        }
+        index.exists |= !entries.is_empty();
+        index.proof = if is_file_right && index.count == Some(entries.len() as u32) {
+            IndexProof::Digest(digest(0, &serialize(&entries)))
+        } else {
+            IndexProof::Rebuilt(entries.clone())
+        };
+        entries
+    }
+
+    /// Writes rebuilt entries to the file, and returns whether that has changed it. Only the writer calls this.
+    pub(crate) fn store_aborted(&self, home: &Home) -> io::Result<bool> {
+        let bytes = match &self.aborted_index().proof {
+            IndexProof::Rebuilt(entries) => serialize(entries),
+            IndexProof::Pending(_) | IndexProof::Digest(_) => return Ok(false),
+        };
+        let is_wrong = self.stored_aborted(home)? != bytes;
+        if is_wrong {
+            home.disk().replace(&home.file_path(self.base(), FileKind::TransactionIndex), &bytes, true)?;
+        }
+        let (count, proof) = (Some((bytes.len() / SIZE) as u32), IndexProof::Digest(digest(0, &bytes)));
+        *self.aborted_index() = AbortedIndex { count, exists: true, proof };
+        Ok(is_wrong)
+    }
+
+    /// Returns the best known entries, for a file that is proven before its use. No reader may get them.
+    pub(crate) fn unproven_aborted(&self, home: &Home) -> io::Result<Vec<AbortedTransaction>> {
+        self.proven_aborted(home)?.map_or_else(|| self.stored_aborted(home).map(|bytes| parse(&bytes)), Ok)
+    }
+
+    /// Returns the bytes of the file, or none if it has lost any.
+    pub(crate) fn stored_aborted(&self, home: &Home) -> io::Result<Vec<u8>> {
+        self.read_aborted(home, self.aborted_count(home)?)
+    }
+
+    fn read_aborted(&self, home: &Home, count: u32) -> io::Result<Vec<u8>> {
+        let of_retired = || self.retired.get().map(|retired| retired.aborted.clone());
         if count == 0 {
             return Ok(Vec::new());
         }
-        let file = home.disk().open(&home.file_path(self.base(), FileKind::TransactionIndex), Open::Read)?;
-        let mut bytes = vec![0; count * SIZE];
-        read_exact_at(&*file, &mut bytes, 0)?;
-        Ok(bytes.chunks_exact(SIZE).map(AbortedTransaction::from_bytes).collect())
+        let mut bytes = vec![0; count as usize * SIZE];
+        let opened = home.disk().open(&home.file_path(self.base(), FileKind::TransactionIndex), Open::Read);
+        match (opened.and_then(|file| read_exact_at(&*file, &mut bytes, 0)), of_retired()) {
+            (_, Some(retired)) => Ok(retired),
+            (Err(error), None) if error.kind() == io::ErrorKind::NotFound || is_unreadable(&error) => Ok(Vec::new()),
+            (read, None) => read.map(|()| bytes),
+        }
     }
 
-    /// Removes the entries whose marker is at or after `end`.
+    /// Removes the entries whose marker is at or after `end`, from a segment that was just loaded.
     pub(crate) fn truncate_aborted(&self, home: &Home, end: i64) -> io::Result<()> {
-        let all = self.all_aborted(home)?;
+        let all = parse(&self.stored_aborted(home)?);
         let kept = all.iter().take_while(|entry| entry.last_offset.0 < end).count();
         if kept < all.len() {
             let file = home.disk().open(&home.file_path(self.base(), FileKind::TransactionIndex), Open::Write)?;
             file.set_len((kept * SIZE) as u64)?;
             // Sync the file now, because later flushes skip a transaction index without entries.
             file.sync()?;
-            self.aborted.store(kept as u32, Ordering::Release);
+            self.aborted_index().count = Some(kept as u32);
         }
         Ok(())
     }

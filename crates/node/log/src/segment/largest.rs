@@ -43,7 +43,7 @@ impl Segment {
     }
 
     /// Returns the largest timestamp from the last indexed batch at or before the offset `relative` to the end.
-    fn largest_from(&self, home: &Home, relative: u32) -> io::Result<i64> {
+    pub(crate) fn largest_from(&self, home: &Home, relative: u32) -> io::Result<i64> {
         let (from, size) = (self.floor(home, |entry| entry.relative <= relative)?, self.size());
         let file = match self.log_file(home) {
             Ok(file) => file,

@@ -1,11 +1,19 @@
 //! Finds positions in a segment's file by offset, size or timestamp.
+//!
+//! Index files have no checksums, so an entry counts only if the batch that it names confirms it. A wrong entry makes a lookup
+//! longer, and has the segment verified.
 
 use super::entry::{OffsetEntry, TimeEntry, last_where};
 use super::scan::{LOOK, Scan, Stop};
 use super::{Segment, UNKNOWN};
 use crate::dir::names::FileKind;
 use crate::home::Home;
+use ottla_wire::batch::HEADER_SIZE;
+use ottla_wire::ids::Offset;
 use std::io;
+
+/// Entries of the offset index that a lookup tries, before it starts with the first batch.
+const ENTRIES_TRIED: usize = 4;
 
 /// Result of a lookup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -77,7 +85,7 @@ impl Segment {
         let start = floor.max(from);
         let mut first = None;
         if start > from {
-            let mut scan = Scan::new(&*file, from, end, [0; ottla_wire::batch::HEADER_SIZE]);
+            let mut scan = Scan::new(&*file, from, end, [0; HEADER_SIZE]);
             let Some((at, header)) = scan.next()? else { return Ok(None) };
             first = Some(at + header.size() as u64);
         }
@@ -114,12 +122,47 @@ impl Segment {
             return Ok(0);
         }
         let Some(file) = self.index_file(home, FileKind::OffsetIndex)? else { return Ok(0) };
-        let stored = if stored == UNKNOWN { (file.len()? / 8) as u32 } else { stored };
-        let entry = last_where::<OffsetEntry>(&*file, stored, before)?;
-        Ok(entry.map_or(0, |(_, entry)| u64::from(entry.position)).min(self.size()))
+        let mut count = if stored == UNKNOWN { (file.len()? / 8) as u32 } else { stored };
+        for _ in 0..ENTRIES_TRIED {
+            let Some((at, entry)) = last_where::<OffsetEntry>(&*file, count, &before)? else { break };
+            if entry.position == 0 || self.confirms_offset(home, entry)? {
+                return Ok(u64::from(entry.position));
+            }
+            home.report_damage(Offset(self.base()));
+            count = at;
+        }
+        Ok(0)
     }
 
-    /// The last entry of the time index for which `before` holds.
+    /// Returns whether the batch of an entry begins at its position. Apache Kafka may have stored the position of an earlier batch.
+    /// Then a second header has to follow the first one.
+    fn confirms_offset(&self, home: &Home, entry: OffsetEntry) -> io::Result<bool> {
+        let last = self.base() + i64::from(entry.relative);
+        let file = self.log_file(home)?;
+        let mut scan = Scan::new(&*file, u64::from(entry.position), self.size(), [0; HEADER_SIZE]);
+        let mut next = self.base();
+        for _ in 0..2 {
+            let Some((_, header)) = scan.next()? else { return Ok(false) };
+            if header.offset().0 < next || header.last_offset().0 > last {
+                return Ok(false);
+            }
+            if header.last_offset().0 == last {
+                break;
+            }
+            next = header.next_offset().0;
+        }
+        Ok(true)
+    }
+
+    /// Returns whether the batch with the offset of an entry has its timestamp.
+    pub(crate) fn confirms_time(&self, home: &Home, entry: TimeEntry) -> io::Result<bool> {
+        let Found::At(at) = self.position_of(home, self.base() + i64::from(entry.relative))? else { return Ok(false) };
+        let file = self.log_file(home)?;
+        let mut scan = Scan::new(&*file, at, self.size(), [0; HEADER_SIZE]);
+        Ok(scan.next()?.is_some_and(|(_, header)| header.max_timestamp() == entry.timestamp))
+    }
+
+    /// The last entry of the time index for which `before` holds; None also if that entry is wrong.
     pub(crate) fn time_floor(&self, home: &Home, before: impl Fn(&TimeEntry) -> bool) -> io::Result<Option<TimeEntry>> {
         let stored = {
             let tail = self.tail();
@@ -133,6 +176,11 @@ impl Segment {
         }
         let Some(file) = self.index_file(home, FileKind::TimeIndex)? else { return Ok(None) };
         let stored = if stored == UNKNOWN { (file.len()? / 12) as u32 } else { stored };
-        Ok(last_where::<TimeEntry>(&*file, stored, before)?.map(|(_, entry)| entry))
+        let Some((_, entry)) = last_where::<TimeEntry>(&*file, stored, before)? else { return Ok(None) };
+        if self.confirms_time(home, entry)? {
+            return Ok(Some(entry));
+        }
+        home.report_damage(Offset(self.base()));
+        Ok(None)
     }
 }

@@ -5,6 +5,7 @@
 //! ```
 
 pub(crate) mod aborted;
+pub(crate) mod audit;
 pub(crate) mod device;
 pub(crate) mod entry;
 mod largest;
@@ -16,12 +17,13 @@ pub(crate) mod tail;
 use crate::dir::files::Slot;
 use crate::dir::names::FileKind;
 use crate::home::Home;
+use aborted::AbortedIndex;
 use ottla_host::File;
 use ottla_host::disk::Open;
 use retired::Retired;
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tail::Tail;
 
 /// Number of known batch boundaries kept per segment.
@@ -60,8 +62,10 @@ pub(crate) struct Segment {
     max_timestamp: AtomicI64,
     /// Whether `max_timestamp` covers all batches, even if the time index was cut short.
     timestamp_confirmed: AtomicBool,
-    /// Entries of the transaction index, `UNKNOWN` until the file is read.
-    aborted: AtomicU32,
+    /// A leaf of the lock order, held without system calls.
+    aborted: Mutex<AbortedIndex>,
+    /// See [`Segment::lock_abort_proof`]. It is held across reads, so only threads that may wait take it.
+    abort_proof: Mutex<Option<u64>>,
     /// A leaf of the lock order, held without system calls.
     tail: RwLock<Tail>,
     log: Arc<Slot>,
@@ -79,7 +83,7 @@ impl Segment {
         let segment = Segment::stored(base, Tip { end: 0, size: 0 }, Tail::default());
         segment.max_timestamp.store(-1, Ordering::Relaxed);
         segment.timestamp_confirmed.store(true, Ordering::Relaxed);
-        segment.aborted.store(0, Ordering::Relaxed);
+        *segment.aborted_index() = AbortedIndex::EMPTY;
         segment
     }
 
@@ -100,7 +104,8 @@ impl Segment {
             hints: Default::default(),
             max_timestamp: AtomicI64::new(i64::MIN),
             timestamp_confirmed: AtomicBool::new(false),
-            aborted: AtomicU32::new(UNKNOWN),
+            aborted: Mutex::new(AbortedIndex::UNREAD),
+            abort_proof: Mutex::default(),
             tail: RwLock::new(tail),
             log: Arc::default(),
             offsets: Arc::default(),
@@ -114,7 +119,7 @@ impl Segment {
     pub(crate) fn copied(&self) -> Segment {
         let segment = Segment::stored(self.base, self.tip(), self.tail().clone());
         segment.max_timestamp.store(self.max_timestamp.load(Ordering::Relaxed), Ordering::Relaxed);
-        segment.aborted.store(self.aborted.load(Ordering::Relaxed), Ordering::Relaxed);
+        *segment.aborted_index() = self.aborted_index().clone();
         segment.note_entry_synced();
         segment
     }

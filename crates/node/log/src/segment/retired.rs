@@ -2,7 +2,6 @@
 //! replaced segment continue to read the old files.
 
 use super::Segment;
-use super::aborted::AbortedTransaction;
 use crate::dir::names::FileKind;
 use crate::home::Home;
 use ottla_host::File;
@@ -15,7 +14,7 @@ pub(super) struct Retired {
     pub(super) log: Arc<dyn File>,
     pub(super) offsets: Option<Arc<dyn File>>,
     pub(super) times: Option<Arc<dyn File>>,
-    pub(super) aborted: Vec<AbortedTransaction>,
+    pub(super) aborted: Vec<u8>,
 }
 
 impl Retired {
@@ -33,7 +32,7 @@ impl Segment {
             log: self.log_file(home)?,
             offsets: self.index_file(home, FileKind::OffsetIndex)?,
             times: self.index_file(home, FileKind::TimeIndex)?,
-            aborted: self.all_aborted(home)?,
+            aborted: self.stored_aborted(home)?,
         };
         // The writer alone retires a segment, and never twice.
         let _ = self.retired.set(retired);

@@ -5,7 +5,6 @@ use crate::segment::Segment;
 use crate::segment::aborted::AbortedTransaction;
 use ottla_host::planted::{self, Bug};
 use ottla_wire::ids::Offset;
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -49,11 +48,15 @@ impl View {
         segments: &[Arc<Segment>],
         local_start: i64,
         range: std::ops::Range<Offset>,
-    ) -> io::Result<Vec<AbortedTransaction>> {
+    ) -> Result<Vec<AbortedTransaction>, ReadError> {
         let first = segments.partition_point(|segment| segment.base() <= range.start.0.max(local_start));
         let mut found = Vec::new();
-        for segment in segments.get(first.saturating_sub(1)..).unwrap_or_default() {
-            for entry in segment.all_aborted(self.home())? {
+        for (at, segment) in segments.iter().enumerate().skip(first.saturating_sub(1)) {
+            let entries = match self.aborted_in(&segments[..=at]) {
+                Err(ReadError::Damaged { .. }) if self.has_ended_before(segment, range.end)? => break,
+                entries => entries?,
+            };
+            for entry in entries {
                 if entry.last_offset >= range.start && entry.first_offset < range.end {
                     found.push(entry);
                 }
@@ -63,5 +66,11 @@ impl View {
             }
         }
         Ok(found)
+    }
+
+    /// Returns whether a snapshot proves that all transactions from before `end` have ended before a segment.
+    fn has_ended_before(&self, segment: &Segment, end: Offset) -> Result<bool, ReadError> {
+        let snapshot = if segment.base() >= end.0 { self.stored_snapshot(segment.base())? } else { None };
+        Ok(snapshot.is_some_and(|producers| producers.first_unstable().is_none_or(|first| first >= end.0)))
     }
 }

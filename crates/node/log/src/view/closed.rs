@@ -1,14 +1,15 @@
 //! Whole segments as retention and remote storage see them (KIP-405).
 
-use super::View;
+use super::{ReadError, View};
 use crate::dir::checkpoint;
 use crate::dir::names::FileKind;
 use crate::epochs::{EpochStart, Epochs};
 use crate::producers::snapshot;
 use crate::producers::{Facts, Producers};
-use crate::segment::Segment;
+use crate::segment::audit::{IndexAudit, IndexFiles};
 use crate::segment::lookup::Found;
 use crate::segment::scan::{REPLAY, Scan};
+use crate::segment::{Segment, aborted};
 use ottla_host::File;
 use ottla_host::disk::read_exact_at;
 use ottla_wire::batch::{StoredHeader, ValidBatch};
@@ -16,8 +17,8 @@ use ottla_wire::ids::Offset;
 use std::io;
 use std::sync::Arc;
 
-/// Largest offset or time index that is read. `segment.index.bytes` is 10 MiB by default.
-const INDEX_BYTES_MAX: u64 = 256 << 20;
+/// The default of `index.interval.bytes`, for indexes that are built only for remote storage.
+const REMOTE_INTERVAL_BYTES: u32 = 4096;
 
 /// Data of a segment that retention needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -139,10 +140,15 @@ impl View {
     fn read_closed(&self, segments: &[Arc<Segment>], end: Offset, generation: u64) -> io::Result<ClosedSegment> {
         let segment = segments.last().expect("the caller has found the segment");
         let base = Offset(segment.base());
-        let index = |kind| self.home().disk().read(&self.home().file_path(base.0, kind), INDEX_BYTES_MAX);
+        let indexes = self.audited_indexes(segment)?;
         // Remote retention relies on the timestamp, and cannot check it any more.
         segment.confirm_max_timestamp(self.home())?;
-        let aborted: Vec<u8> = segment.all_aborted(self.home())?.iter().flat_map(|entry| entry.to_bytes()).collect();
+        let aborted = aborted::serialize(&self.aborted_in(segments).map_err(|error| match error {
+            ReadError::Io(error) => error,
+            ReadError::OutOfRange { .. } | ReadError::Tiered { .. } | ReadError::Damaged { .. } => {
+                io::Error::other(error)
+            }
+        })?);
         let stored = self.stored_snapshot(end.0)?;
         let is_snapshot_rebuilt = stored.is_none();
         let mut epochs = Epochs::clone(&self.epochs());
@@ -155,8 +161,8 @@ impl View {
             size: segment.size(),
             max_timestamp: self.largest_timestamp(segment)?,
             log: segment.log_file(self.home())?,
-            offset_index: index(FileKind::OffsetIndex)?.unwrap_or_default(),
-            time_index: index(FileKind::TimeIndex)?.unwrap_or_default(),
+            offset_index: indexes.offsets,
+            time_index: indexes.times,
             transaction_index: Some(aborted).filter(|bytes| !bytes.is_empty()),
             producer_snapshot: snapshot::write(&stored.map_or_else(|| self.replay_producers(segments), Ok)?),
             leader_epochs,
@@ -167,8 +173,20 @@ impl View {
         })
     }
 
+    /// Returns the indexes of a closed segment, or new ones if they do not match its batch headers.
+    fn audited_indexes(&self, segment: &Segment) -> io::Result<IndexFiles> {
+        let stored = IndexFiles::read(self.home(), segment)?;
+        let mut audit = IndexAudit::new(segment, &stored, REMOTE_INTERVAL_BYTES);
+        let file = segment.log_file(self.home())?;
+        let mut scan = Scan::new(&*file, 0, segment.size(), vec![0; REPLAY.min(segment.size() as usize)]);
+        while let Some((_, header)) = scan.next()? {
+            audit.pass(&header);
+        }
+        Ok(audit.finish().inspect(|_| self.report_damage(Offset(segment.base()))).unwrap_or(stored))
+    }
+
     /// Returns the producers of the snapshot at `offset`, or None if it is missing or damaged.
-    fn stored_snapshot(&self, offset: i64) -> io::Result<Option<Producers>> {
+    pub(crate) fn stored_snapshot(&self, offset: i64) -> io::Result<Option<Producers>> {
         let bytes = match snapshot::read_file(self.home().disk(), &self.home().file_path(offset, FileKind::Snapshot)) {
             Err(error) if error.kind() == io::ErrorKind::InvalidData => None,
             read => read?,
@@ -178,13 +196,8 @@ impl View {
 
     /// Returns the producers at the end of `segments`, from the newest snapshot at a segment's base and the batches
     /// after it.
-    fn replay_producers(&self, segments: &[Arc<Segment>]) -> io::Result<Producers> {
-        let mut first = segments.len();
-        let mut stored = None;
-        while first > 0 && stored.is_none() {
-            first -= 1;
-            stored = self.stored_snapshot(segments[first].base())?;
-        }
+    pub(crate) fn replay_producers(&self, segments: &[Arc<Segment>]) -> io::Result<Producers> {
+        let (first, stored) = self.newest_snapshot(segments)?;
         let mut producers = stored.unwrap_or_default();
         for segment in &segments[first..] {
             self.replay_into(&mut producers, segment)?;
@@ -192,7 +205,17 @@ impl View {
         Ok(producers)
     }
 
-    fn replay_into(&self, producers: &mut Producers, segment: &Segment) -> io::Result<()> {
+    /// Returns the last of `segments` with an intact snapshot at its base, and that snapshot. Without one, it is the first segment.
+    pub(super) fn newest_snapshot(&self, segments: &[Arc<Segment>]) -> io::Result<(usize, Option<Producers>)> {
+        for (at, segment) in segments.iter().enumerate().rev() {
+            if let Some(producers) = self.stored_snapshot(segment.base())? {
+                return Ok((at, Some(producers)));
+            }
+        }
+        Ok((0, None))
+    }
+
+    pub(crate) fn replay_into(&self, producers: &mut Producers, segment: &Segment) -> io::Result<()> {
         let Found::At(start) = segment.position_of(self.home(), segment.base())? else { return Ok(()) };
         let file = segment.log_file(self.home())?;
         let mut scan = Scan::new(&*file, start, segment.size(), vec![0; REPLAY]);

@@ -3,7 +3,8 @@
 use super::{ReadError, TimestampOffset, View};
 use crate::config::LogConfig;
 use crate::segment::Segment;
-use crate::segment::scan::{LOOK, Scan};
+use crate::segment::scan::{LOOK, Scan, Stop};
+use crate::verify::is_unreadable;
 use ottla_host::disk::read_exact_at;
 use ottla_host::{File, WallClock};
 use ottla_wire::batch::{StoredHeader, ValidBatch};
@@ -77,12 +78,21 @@ impl View {
                 continue;
             }
             bytes.resize(header.size(), 0);
-            let found = search_batch(&*file, at, &mut bytes, &|offset, time| offset >= start && time >= timestamp)?;
-            if found.is_some() {
-                return Ok(found);
+            let found = search_batch(&*file, at, &mut bytes, &|offset, time| offset >= start && time >= timestamp);
+            if !matches!(found, Ok(None)) {
+                return Ok(found.inspect_err(|error| self.report_unreadable(segment, error))?);
             }
         }
+        if scan.stop() == Stop::Bad {
+            self.report_damage(Offset(segment.base()));
+        }
         Ok(None)
+    }
+
+    fn report_unreadable(&self, segment: &Segment, error: &io::Error) {
+        if error.kind() == io::ErrorKind::InvalidData || is_unreadable(error) {
+            self.report_damage(Offset(segment.base()));
+        }
     }
 }
 

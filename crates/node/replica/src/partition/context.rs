@@ -1,14 +1,15 @@
 //! What all partitions of a broker share: which broker it is, and what it knows of the others.
 
+use crate::fetch::PartitionId;
 use crate::partition::Partition;
 use crate::partition::activity::ActivePartitions;
 use crate::partition::new_copy::PromisedRoom;
 use crate::state::{Eligible, Proposal};
 use arc_swap::ArcSwap;
 use ottla_host::striped::Striped;
-use ottla_wire::ids::{BrokerId, ProducerId};
+use ottla_wire::ids::{BrokerId, Offset, ProducerId};
 use parking_lot::Mutex;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -44,6 +45,8 @@ pub struct BrokerContext {
     pub(super) active: ActivePartitions,
     /// The partitions with reads since their last [`Partition::take_stalls`]. Lock order: a leaf.
     pub(super) read: Mutex<Vec<Weak<Partition>>>,
+    /// See [`BrokerContext::take_suspects`]. Lock order: a leaf.
+    pub(super) suspects: Mutex<BTreeMap<(PartitionId, Offset), Weak<Partition>>>,
     /// The space for the replicas that are copied anew. Lock order: a leaf.
     pub(super) promised_rooms: Mutex<Vec<Weak<PromisedRoom>>>,
 }
@@ -63,6 +66,7 @@ impl BrokerContext {
             history_bytes_max: AtomicUsize::new(usize::MAX),
             active: ActivePartitions::default(),
             read: Mutex::default(),
+            suspects: Mutex::default(),
             promised_rooms: Mutex::default(),
         })
     }

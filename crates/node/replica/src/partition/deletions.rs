@@ -40,7 +40,7 @@ pub enum CatchUpStep {
     Append,
     /// Append if the leader has purged nothing from this offset on. Otherwise call [`Partition::copy_anew`].
     ProveGap(Offset),
-    /// The log ends above its high watermark, where the leader's next epoch seems to begin. That epoch may have begun earlier, in a
+    /// The log ends above its high watermark, where the leader's next epoch may seem to begin. That epoch may have begun earlier, in a
     /// gap. Unless the leader has the log's last batch, prove a gap from the high watermark on. Otherwise prove this one, if any.
     ProveTail(Option<Offset>),
     /// Call [`Partition::meet_leader`], and fetch again.
@@ -120,12 +120,14 @@ impl Partition {
         self.queue.when_free(self, decide).await
     }
 
-    /// Returns whether only the leader's table of epochs vouches for the records above this log's high watermark.
+    /// Returns whether only the leader's table of epochs vouches for the records above this log's high watermark. A response
+    /// without batches, as from a throttled leader, would commit them too.
     fn has_unproven_tail(&self, fetched: &FetchedRecords) -> bool {
         self.watermark() < fetched.from
             && fetched.from < fetched.watermark
             && StoredHeader::read(&fetched.batches)
-                .is_ok_and(|first| Some(first.leader_epoch()) > self.view.latest_epoch())
+                .ok()
+                .is_none_or(|first| Some(first.leader_epoch()) > self.view.latest_epoch())
     }
 
     /// Begins or continues a first copy under the leader that has sent `fetched`, and has purged and cleaned up to these offsets.

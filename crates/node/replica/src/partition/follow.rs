@@ -141,13 +141,19 @@ impl Partition {
         self.write_on_directory_thread(work).await
     }
 
-    /// Truncates the log to where it parts from the leader's: see [`common_end`].
+    /// Truncates the log to where it parts from the leader's: see [`common_end`]. The leader's later epochs provably cover
+    /// the offsets from `proven_from` on, which is `leader.end` unless its table claims too much.
     ///
     /// # Errors
     /// Why the log is as it was, or what went wrong.
-    pub async fn truncate_for(self: &Arc<Self>, epoch: LeaderEpoch, leader: EpochEnd) -> Result<(), CopyError> {
+    pub async fn truncate_for(
+        self: &Arc<Self>,
+        epoch: LeaderEpoch,
+        leader: EpochEnd,
+        proven_from: Offset,
+    ) -> Result<(), CopyError> {
         let to = move |this: &Partition| common_end(&this.view.epochs(), this.view.end(), leader);
-        self.truncate_with(epoch, leader.end, to).await
+        self.truncate_with(epoch, proven_from, to).await
     }
 
     /// Truncates the log to `to`, unless it ends before.

@@ -8,12 +8,14 @@ use crate::api::session::{ClientSession, Enveloped, ListenerKind};
 use crate::cluster::Forwardee;
 use crate::security::authentication::Identity;
 use bytes::Bytes;
+use ottla_host::Host;
 use ottla_messages::api::ApiKey;
 use ottla_messages::envelope::{EnvelopeRequest, EnvelopeResponse};
 use ottla_metadata::acl::Resource;
 use ottla_wire::{ApiVersion, Cursor, ErrorCode};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
+use tokio::sync::oneshot;
 
 /// Returns the response to the enclosed request, or the reason why the envelope is rejected.
 pub(crate) async fn handle<'a>(
@@ -44,7 +46,7 @@ async fn open(cx: &RequestContext, call: &Call<'_, EnvelopeRequest<'_>>, table: 
         ClientSession::new(cx, Identity { principal, is_by_token }, addresses, ListenerKind::Controller, listener);
     peer.envelope = Some(Enveloped { groups: groups.map(Arc::new) });
     let frame = Bytes::copy_from_slice(&request.request_data);
-    match own::serve(table, Arc::new(peer), frame).await {
+    match serve_as_client(&call.peer.cx.host, table, peer, frame).await {
         Ok(Served { is_misplaced: true, .. }) => Err(ErrorCode::NOT_CONTROLLER),
         Ok(Served { response, .. }) => Ok(response),
         Err(reason) => {
@@ -52,6 +54,21 @@ async fn open(cx: &RequestContext, call: &Call<'_, EnvelopeRequest<'_>>, table: 
             Err(ErrorCode::INVALID_REQUEST)
         }
     }
+}
+
+/// Serves a request where clients are served. The envelope has arrived on a control thread, which heartbeats and the quorum need.
+async fn serve_as_client(host: &Host, table: Table, peer: ClientSession, frame: Bytes) -> Result<Served, String> {
+    let (mut sender, served) = oneshot::channel();
+    let task = async move {
+        tokio::select! {
+            biased;
+            // The broker has closed its connection.
+            () = sender.closed() => {}
+            outcome = own::serve(table, Arc::new(peer), frame) => drop(sender.send(outcome)),
+        }
+    };
+    host.tasks.spawn_client("forwarded request", Arc::default(), Box::pin(task));
+    served.await.unwrap_or_else(|_| Err("its task has ended".to_owned()))
 }
 
 /// Checks that the request in the envelope is one that brokers forward, in a version that is served here.

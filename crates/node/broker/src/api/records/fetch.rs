@@ -65,6 +65,9 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
         call.peer.set_follower();
         cx.partitions.storage.note_fetch(follower.id);
     }
+    if is_replica_read(cx, &call) {
+        call.throttle.exempt();
+    }
     let kind = (call.version.can(fetch::TOPIC_IDS), audience);
     let mut turn = match cx.partitions.sessions.begin(&call.request, kind, cx.host.clock.monotonic()) {
         Ok(begun) => begun,
@@ -129,7 +132,7 @@ fn note_sent(cx: &RequestContext, looked: &[Looked]) {
 /// Returns the throttle time if the data exceeds the client's quota. The client then gets an empty response and retries
 /// (KIP-219).
 fn hold(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, looked: &[Looked]) -> Option<Duration> {
-    if !cx.access.quotas.exist() {
+    if !cx.access.quotas.exist() || call.throttle.is_exempt() {
         return None;
     }
     let bytes: usize = looked.iter().map(|one| one.look.size()).sum();
@@ -180,16 +183,19 @@ fn locate(
 fn may_read(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, topic: &str) -> bool {
     match follower(&call.request) {
         Some(_) => cx.access.allows(call.peer, Operation::ClusterAction, Resource::Cluster),
-        None => {
-            let is_node = || cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster);
-            (call.request.replica_id == DEBUGGING_REPLICA && is_node()) || call.may(cx, Resource::Topic(topic))
-        }
+        None => is_replica_read(cx, call) || call.may(cx, Resource::Topic(topic)),
     }
+}
+
+/// Returns whether a broker reads this replica to repair or to check its own. It needs no right on the topic, and has no quota.
+fn is_replica_read(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>) -> bool {
+    call.request.replica_id == DEBUGGING_REPLICA
+        && cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster)
 }
 
 fn limits(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, follower: Option<Follower>) -> Limits {
     let mut max_bytes = usize::try_from(call.request.max_bytes.min(cx.config.network.fetch_bytes_max)).unwrap_or(0);
-    if follower.is_none() {
+    if follower.is_none() && !call.throttle.is_exempt() {
         max_bytes = max_bytes.min(cx.access.quotas.fetch_bytes_max(call.peer, call.client_id));
     }
     let is_consumer = follower.is_none();

@@ -84,12 +84,14 @@ pub(crate) async fn handle<'a>(
     let mut seen = BTreeSet::new();
     let mut remote_searches = Vec::new();
     let mut announced = Vec::new();
+    // A broker that may fetch every topic may also request its offsets.
+    let is_broker =
+        call.request.replica_id != CLIENT && cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster);
+    if is_broker {
+        call.throttle.exempt();
+    }
     for topic in topics {
-        // A broker that may fetch a topic may also request what its copy needs.
-        let is_for_copy =
-            topic.partitions.iter().all(|it| matches!(it.timestamp, PURGED_END | CLEANED_END | LOG_BYTES));
-        let may = (is_for_copy && cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster))
-            || call.may(cx, Resource::Topic(&topic.name));
+        let may = is_broker || call.may(cx, Resource::Topic(&topic.name));
         let hosted = cx.partitions.topic(&topic.name);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for asked in topic.partitions {

@@ -174,7 +174,7 @@ impl Worker {
                 tracing::error!(partition = %name, %error, "the log cannot be compacted and grows from now on");
                 taken.is_uncleanable(plan.dirty_bytes);
                 if let CompactError::Damaged { segment, .. } = error {
-                    self.storage.damages.suspect(partition, segment);
+                    partition.view().report_damage(segment);
                 }
             }
         }

@@ -1,10 +1,11 @@
-//! Looks for damaged segments: in all closed ones once in `ottla.log.verify.interval.ms`, and at once where a reader stalls.
+//! Looks for damaged segments: in all closed ones once in `ottla.log.verify.interval.ms`, and at once where a reader fails or stalls.
 
 use super::facts::by_dir;
 use crate::storage::Storage;
+use crate::storage::damages::RetracedReads;
 use crate::storage::threads::on_thread;
 use ottla_log::log::VerifySource;
-use ottla_log::verify::{VerifyStep, closed_bases};
+use ottla_log::verify::{Verification, VerifyStep, closed_bases};
 use ottla_replica::Partition;
 use ottla_wire::ids::Offset;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -21,33 +22,58 @@ const ROUNDS: i64 = 2_000;
 const STALL_BYTES: u64 = 4 << 20;
 /// Most stalls that are examined in one round. A real one comes again.
 const STALLS_MAX: usize = 8;
+/// The pause after retracing a reader, as a multiple of its duration. Some applications read a whole log again and again.
+const RETRACE_PAUSES: u32 = 4;
 /// Least bytes that a read counts against the rate.
 const READ_BYTES_MIN: u64 = 64 << 10;
 
-/// Verifies closed segments until the task is aborted. Each has a fixed time within the interval, so a restart needs no stored state.
+/// Verifies segments until the task is aborted.
 pub(super) async fn work(storage: Arc<Storage>) {
-    let host = storage.host();
-    if storage.until_open().await.is_err() {
-        return;
+    if storage.until_open().await.is_ok() {
+        futures_util::future::join(verify_closed(&storage), retrace_readers(&storage)).await;
     }
+}
+
+/// Verifies all that stalled readers have fetched. An application may fail far behind the offset to which it returns.
+async fn retrace_readers(storage: &Storage) {
+    let host = storage.host();
+    loop {
+        host.sleep(PAUSE).await;
+        let began = host.clock.monotonic();
+        let retraced = std::mem::take(&mut *storage.damages.retraced.lock());
+        for RetracedReads { partition, offsets } in retraced.into_values() {
+            let Some(partition) = partition.upgrade() else { continue };
+            let mut next = Some(*offsets.start());
+            while let Some(from) = next.filter(|from| from <= offsets.end()) {
+                next = verify(storage, &partition, from, VerifySource::PageCache, &mut { u64::MAX }).await;
+            }
+            verify_fetches(storage, &partition, *offsets.end()).await;
+        }
+        host.sleep(host.clock.monotonic().since(began) * RETRACE_PAUSES).await;
+    }
+}
+
+/// Each closed segment has a fixed time within the interval, so a restart needs no stored state.
+async fn verify_closed(storage: &Storage) {
+    let host = storage.host();
     let mut verified_until = host.clock.wall().0;
-    let partitions = || by_dir(&storage).into_iter().flat_map(|dir| dir.partitions).collect::<Vec<_>>();
+    let partitions = || by_dir(storage).into_iter().flat_map(|dir| dir.partitions).collect::<Vec<_>>();
     host.sleep(PAUSE).await;
     for partition in partitions() {
         for base in partition.when_free(|log| log.take_marked()).await {
-            storage.damages.suspect(&partition, base);
+            partition.view().report_damage(base);
         }
     }
     loop {
         host.sleep(PAUSE).await;
         let now = host.clock.wall().0;
-        if (0..interval_ms(&storage) / ROUNDS).contains(&(now - verified_until)) {
+        if (0..interval_ms(storage) / ROUNDS).contains(&(now - verified_until)) {
             continue;
         }
         let period = std::mem::replace(&mut verified_until, now)..now;
-        if interval_ms(&storage) > 0 {
+        if interval_ms(storage) > 0 {
             for partition in partitions() {
-                verify_due(&storage, &partition, &period).await;
+                verify_due(storage, &partition, &period).await;
             }
         }
     }
@@ -75,18 +101,27 @@ fn is_due(hash: u64, interval_ms: i64, period: &Range<i64>) -> bool {
 pub(super) async fn verify_suspects(storage: &Storage) {
     let mut stalls = Vec::new();
     for partition in storage.context.take_read_partitions() {
-        stalls.extend(partition.take_stalls().map(|offset| (partition.clone(), offset)));
+        stalls.extend(partition.take_stalls().map(|offsets| (partition.clone(), offsets)));
     }
     let first = storage.host().clock.wall().0.unsigned_abs() as usize % stalls.len().max(1);
     stalls.rotate_left(first);
-    for (partition, mut from) in stalls.into_iter().take(STALLS_MAX) {
-        let mut budget = STALL_BYTES;
-        while let Some(next) = verify(storage, &partition, from, VerifySource::PageCache, &mut budget).await {
-            from = next;
+    for (partition, offsets) in stalls.into_iter().take(STALLS_MAX) {
+        verify_fetches(storage, &partition, *offsets.start()).await;
+        if offsets.start() < offsets.end() {
+            let reads = RetracedReads { partition: Arc::downgrade(&partition), offsets };
+            storage.damages.retraced.lock().insert(partition.id(), reads);
         }
     }
-    while let Some((partition, from)) = storage.damages.next_suspect() {
+    for (partition, from) in storage.context.take_suspects() {
         verify(storage, &partition, from, VerifySource::PageCache, &mut { u64::MAX }).await;
+    }
+}
+
+/// Verifies a few fetches from an offset on.
+async fn verify_fetches(storage: &Storage, partition: &Arc<Partition>, mut from: Offset) {
+    let mut budget = STALL_BYTES;
+    while let Some(next) = verify(storage, partition, from, VerifySource::PageCache, &mut budget).await {
+        from = next;
     }
 }
 
@@ -129,7 +164,11 @@ async fn try_verify(
         (step, verification) = on_thread(host, &thread, move || (verification.step(), verification)).await;
         let bytes = match step? {
             VerifyStep::Intact(bytes) => bytes.max(READ_BYTES_MIN),
-            VerifyStep::Done(end) => return Ok(Some(end).filter(|end| *end > from)),
+            VerifyStep::Done(end) => {
+                let own = partition.clone();
+                on_thread(host, &thread, move || rebuild_derived(&own, verification)).await?;
+                return Ok(Some(end).filter(|end| *end > from));
+            }
             VerifyStep::Damaged(damage) => {
                 // A truncation that has changed the bytes has ended once the writer is free.
                 if partition.when_free(|log| damage.is_in(log.view())).await {
@@ -145,6 +184,15 @@ async fn try_verify(
         host.sleep(Duration::from_secs_f64(bytes as f64 / rate as f64)).await;
     }
     Ok(None)
+}
+
+fn rebuild_derived(partition: &Partition, verification: Verification) -> io::Result<()> {
+    match verification.check_derived() {
+        Ok(Some(files)) => partition.on_thread(|log| log.store_derived(&files)),
+        // Retention or compaction has removed a segment meanwhile.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        checked => checked.map(drop),
+    }
 }
 
 #[cfg(test)]

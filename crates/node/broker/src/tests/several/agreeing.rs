@@ -2,6 +2,7 @@
 //! with read_committed exactly what was committed.
 
 mod absences;
+mod any_file;
 mod damage;
 mod moves;
 

@@ -35,12 +35,8 @@ impl Cluster {
         let controller = sim.node("d");
         format_disk(&controller, 4);
         start_controller(&controller, &[]);
-        settings.extend([
-            ("process.roles", "broker"),
-            ("listeners", "PLAINTEXT://:9092,BROKERS://:9094"),
-            VOTERS,
-            PROTOCOLS,
-        ]);
+        settings.extend([("process.roles", "broker"), ("listeners", "PLAINTEXT://:9092,BROKERS://:9094"), VOTERS]);
+        settings.insert(0, PROTOCOLS);
         let cluster = Cluster {
             brokers: NAMES.map(|name| sim.node(name)),
             stops: Default::default(),

@@ -107,8 +107,8 @@ fn after_failure(work: &Work, partition: &Partition, error: &CopyError) -> Next 
             tracing::error!(
                 partition = %name,
                 %error,
-                "a local segment cannot be copied to the object store, so it and all later ones stay on the disk: let another \
-                 replica lead, or remove the segment with `ottla delete-records`"
+                "a local segment cannot be copied to the object store, so it and all later ones stay on the disk until it \
+                 is repaired: see `ottla health`, or remove the segment with `ottla delete-records`"
             );
             Next::After(work.setting(|config| config.leftover_delay))
         }
@@ -154,7 +154,11 @@ async fn copy(work: &Work, partition: &Arc<Partition>, begun: &mut Option<Remote
     work.copying.lock().insert(key(partition), segment.id);
     work.record(&name, Change::Segment(segment.clone()), |remote| remote.segment(segment.id).is_none()).await?;
     *begun = Some(segment.clone());
-    segment.custom = upload(work, &name, &segment, &closed).await?.map(|custom| custom.to_vec().into());
+    let uploaded = upload(work, &name, &segment, &closed).await;
+    if let Err(CopyError::Unreadable(_)) = uploaded {
+        partition.view().report_damage(closed.base);
+    }
+    segment.custom = uploaded?.map(|custom| custom.to_vec().into());
     finish(work, &name, &segment, &closed).await?;
     work.tier.refresh_copied(partition).await;
     // A copy that does not advance the copied end must not be repeated at full speed.

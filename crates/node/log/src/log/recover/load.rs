@@ -67,11 +67,11 @@ impl Log {
     pub(super) fn load_segment(&self, stored: Stored, check: Check, now: WallClock) -> io::Result<Loaded> {
         let Stored { base, size, .. } = stored;
         let home = self.home();
-        let placeholder = Segment::stored(base, Tip { end: 0, size: size as u32 }, Tail::default());
+        let placeholder = Segment::stored(base, Tip { end: u32::MAX, size: size as u32 }, Tail::default());
         let whole = matches!(check, Check::All { .. });
         let indexed = match whole {
             true => drop_indexes(&placeholder, home)?,
-            false => read_indexes(&placeholder, home, size)?,
+            false => confirm_last_time(&placeholder, home, read_indexes(&placeholder, home, size)?)?,
         };
         let segment = Arc::new(Segment::stored(base, Tip { end: 0, size: 0 }, indexed.tail));
         segment.raise_max_timestamp(indexed.last_time.timestamp);
@@ -247,6 +247,18 @@ fn read_indexes(segment: &Segment, home: &Home, size: u64) -> io::Result<Indexed
             indexed.tail.times_stored = count;
             indexed.last_time = entry;
         }
+    }
+    Ok(indexed)
+}
+
+/// Corrects the largest timestamp if the last entry of the time index is damaged. A wrong one would mislead retention.
+fn confirm_last_time(segment: &Segment, home: &Home, mut indexed: Indexed) -> io::Result<Indexed> {
+    if indexed.last_time == NO_TIME {
+        return Ok(indexed);
+    }
+    segment.tail_mut().offsets_stored = indexed.tail.offsets_stored;
+    if !segment.confirms_time(home, indexed.last_time)? {
+        indexed.last_time.timestamp = segment.largest_from(home, 0)?.max(segment.largest_from(home, u32::MAX)?);
     }
     Ok(indexed)
 }

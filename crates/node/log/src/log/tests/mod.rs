@@ -7,6 +7,7 @@ mod clocks;
 mod compaction;
 mod crashes;
 mod damage;
+mod derived;
 mod durable;
 mod jumps;
 mod legacy;

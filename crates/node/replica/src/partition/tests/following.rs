@@ -360,7 +360,7 @@ fn no_checkpoint_claims_what_was_truncated() {
 
         partition.assign(&assignment(OTHER, 2, &[OTHER])).await;
         let leader = EpochEnd { epoch: LeaderEpoch(1), end: Offset(5) };
-        partition.truncate_for(LeaderEpoch(2), leader).await.expect("a disk that works");
+        partition.truncate_for(LeaderEpoch(2), leader, leader.end).await.expect("a disk that works");
         assert_eq!((partition.position().end, partition.watermark()), (Offset(5), Offset(5)));
         let on_disk = |file: &str| {
             let bytes = node.host().disk.read(&Path::new(DATA).join(file), 1 << 10).expect("a disk that works");

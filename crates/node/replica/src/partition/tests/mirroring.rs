@@ -6,8 +6,10 @@ use crate::fetch::{Found, Position};
 use crate::state::{Assignment, Intake};
 use crate::{FetchedRecords, Partition, TransactionEnd};
 use ottla_host::planted::{self, Bug};
+use ottla_host::reserves::PRODUCER_STATE_BYTES;
 use ottla_log::epochs::EpochEnd;
 use ottla_sim::Sim;
+use ottla_wire::batch::{BatchBuilder, NewRecord, Producer};
 use ottla_wire::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use std::sync::Arc;
 
@@ -96,4 +98,28 @@ fn marker_of_a_local_coordinator_is_acknowledged_and_dropped() {
         assert_eq!(pair.leader.committed(&written).await, Ok(()));
         assert_eq!(pair.leader.view().end(), Offset(0));
     });
+}
+
+#[test]
+fn mirror_and_restore_do_not_count_expired_producers_beyond_the_memory_for_history() {
+    let batch = |id: i64| {
+        let producer = Producer { id: ProducerId(id), epoch: ProducerEpoch(0), base_sequence: 0 };
+        let mut builder = BatchBuilder::new(Offset(id)).producer(producer);
+        builder.append(&NewRecord { timestamp: 1, ..NewRecord::default() }).unwrap();
+        builder.finish()
+    };
+    // A mirror passes on the high watermark of its source, and a restore has none.
+    for watermark in [Offset(100), Offset(0)] {
+        for (room, kept) in [(200, 100), (80, 80)] {
+            let counted = play(false, async |pair| {
+                pair.leader.context.limit_history(room * PRODUCER_STATE_BYTES);
+                let batches = (0..100).flat_map(batch).collect();
+                let fetched =
+                    FetchedRecords { epoch: EPOCH, from: Offset(0), batches, watermark, log_start: Offset(0) };
+                pair.leader.append_fetched(fetched).await.unwrap();
+                pair.leader.view().log_dir().host().reserves.producers.bytes() / PRODUCER_STATE_BYTES
+            });
+            assert_eq!(counted, kept, "{watermark}");
+        }
+    }
 }

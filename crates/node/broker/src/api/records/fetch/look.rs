@@ -169,8 +169,8 @@ impl Look {
         serves.map_err(outcome::unavailable)?;
         check_epoch(partition, spec.current_leader_epoch)?;
         *self = Look::without_records(partition);
-        if let Some(withheld) = withheld {
-            self.preferred = if let Withheld::Nearer(replica) = withheld { Some(replica) } else { None };
+        if let Some(Withheld::Nearer(replica)) = withheld {
+            self.preferred = Some(replica);
             return Ok(false);
         }
         if spec.offset == i64::MAX
@@ -183,8 +183,9 @@ impl Look {
             *self = Look { told: Told { watermark: watermark.0, ..self.told }, ..look };
             return Ok(false);
         }
+        // A throttled follower adopts the high watermark too, so it has to learn first that its log diverges.
         self.diverging = divergence(partition, spec)?;
-        Ok(self.diverging.is_none())
+        Ok(self.diverging.is_none() && withheld.is_none())
     }
 
     pub(super) fn take_records(&mut self, records: LocalRecords) {

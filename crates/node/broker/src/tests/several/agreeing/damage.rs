@@ -46,13 +46,55 @@ fn leader_hands_over_and_is_repaired_when_a_new_replica_stalls() {
 #[test]
 fn unread_damage_is_repaired_with_its_aborted_transactions() {
     for policy in [DELETE, COMPACT] {
-        catches(Bug::ForgottenRepairedAbort, async |sim: Sim| {
+        Sim::run(1, async |sim: Sim| {
             let world = written(sim, &[policy, VERIFY_OFTEN]).await;
             erase_first_header(&world, 2);
             world.sleep(16).await;
-            world.dissenters(&[2, 1]).await
+            assert_eq!(world.dissenters(&[2, 1]).await, [0; 0]);
         });
     }
+}
+
+#[test]
+fn repaired_segment_has_its_aborted_transactions_before_the_next_verification() {
+    for policy in [DELETE, COMPACT] {
+        catches(Bug::ForgottenRepairedAbort, async |sim: Sim| {
+            let world = written(sim, &[policy]).await;
+            erase_first_header(&world, 1);
+            world.read().await;
+            world.sleep(16).await;
+            world.dissenters(&[1, 2]).await
+        });
+    }
+}
+
+#[test]
+fn reader_gets_no_aborted_record_from_a_damaged_index_and_has_it_rebuilt() {
+    Sim::run(1, async |sim: Sim| {
+        let world = written(sim, &[DELETE]).await;
+        let before = world.files(1, ".txnindex");
+        world.flip(1, &before[0].0, 9);
+        assert_eq!(world.read().await, Some(world.committed.lock().clone()));
+        world.sleep(3).await;
+        assert_eq!((world.files(1, ".txnindex"), world.state().await), (before, (1, 2)));
+    });
+}
+
+#[test]
+fn consumer_that_fails_far_behind_its_first_offset_gets_the_batch_repaired() {
+    Sim::run(1, async |sim: Sim| {
+        let world = ReplicaWorld::start(sim, &[1, 2], &[DELETE, ("log.segment.bytes", "1048576")]).await;
+        for _ in 0..7 {
+            world.put("large", Some(&"x".repeat(900_000))).await;
+        }
+        world.put("last", Some("far behind")).await;
+        damage(&world, 1, "far behind");
+        for _ in 0..3 {
+            world.read().await;
+            world.sleep(4).await;
+        }
+        assert!(world.read().await.is_some() && world.find(1, "far behind").is_some());
+    });
 }
 
 #[test]

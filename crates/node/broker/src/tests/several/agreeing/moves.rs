@@ -11,12 +11,13 @@ use ottla_host::reserves::PRODUCER_STATE_BYTES;
 use ottla_messages::list_partition_reassignments::ListPartitionReassignmentsRequest;
 use ottla_metadata::ConfigResource;
 use ottla_sim::{Crash, Sim, seeds};
+use ottla_wire::ids::BrokerId;
 
 /// A clean stop, a kill and a power loss.
-const ENDS: [Option<Crash>; 3] = [None, Some(Crash::Process), Some(Crash::Power)];
+pub(super) const ENDS: [Option<Crash>; 3] = [None, Some(Crash::Process), Some(Crash::Power)];
 
 impl ReplicaWorld {
-    async fn end_process(&self, id: usize, crash: Option<Crash>) {
+    pub(super) async fn end_process(&self, id: usize, crash: Option<Crash>) {
         let Some(crash) = crash else { return self.cluster.stop_broker(id).await };
         self.cluster.broker(id).crash(crash);
         self.cluster.broker(id).restart();
@@ -44,7 +45,7 @@ impl ReplicaWorld {
     }
 
     /// Returns the brokers for which health would report removed records.
-    async fn loss_reporters(&self) -> Vec<usize> {
+    pub(super) async fn loss_reporters(&self) -> Vec<usize> {
         let mut reporters = Vec::new();
         for id in 1..=3 {
             reporters.extend(reported(&self.cluster, id, "removed ").await.map(|_| id));
@@ -52,7 +53,7 @@ impl ReplicaWorld {
         reporters
     }
 
-    async fn is_moving(&self) -> bool {
+    pub(super) async fn is_moving(&self) -> bool {
         let request = ListPartitionReassignmentsRequest { topics: None, timeout_ms: 10_000 };
         let reply = self.cluster.call(2, 0, &request).await;
         let response = reply.body().unwrap();
@@ -197,6 +198,47 @@ fn uncommitted_records_go_although_their_epoch_seems_to_last_longer_on_a_compact
         world.elect(&[1, 3, 2]).await;
         world.restart(3).await;
         assert_eq!((world.dissenters(&[3, 1, 2]).await, world.loss_reporters().await), (vec![], vec![]));
+    });
+}
+
+#[test]
+fn uncommitted_records_go_although_a_throttled_leader_sends_no_batch() {
+    for is_compacted in [true, false] {
+        Sim::run(1, async |sim: Sim| {
+            let world = ReplicaWorld::start(sim, &[3, 2], &[if is_compacted { COMPACT } else { DELETE }]).await;
+            world.put("constant", Some("kept")).await;
+            world.die_with_uncommitted_records(3, 2).await;
+            world.add_replica_after_compaction().await;
+            world.elect(&[1, 3, 2]).await;
+            let leader = ConfigResource::broker(BrokerId(1));
+            world.cluster.set(&ConfigResource::topic("t"), "leader.replication.throttled.replicas", "*").await;
+            world.cluster.set(&leader, "leader.replication.throttled.rate", "1").await;
+            // The traffic of the follower in sync uses up the quota.
+            tokio::join!(world.work(8), world.restart(3));
+            world.cluster.set(&leader, "leader.replication.throttled.rate", "1000000000").await;
+            world.sleep(5).await;
+            assert_eq!((world.dissenters(&[3, 1, 2]).await, world.loss_reporters().await), (vec![], vec![]));
+        });
+    }
+}
+
+#[test]
+fn replica_reports_no_loss_to_a_leader_whose_first_epoch_was_stretched() {
+    Sim::run(1, async |sim: Sim| {
+        let world = ReplicaWorld::start(sim, &[3, 2], &[COMPACT]).await;
+        world.work(4).await;
+        world.cluster.stop_broker(3).await;
+        world.add_replica_after_compaction().await;
+        world.cluster.stop_broker(1).await;
+        let (path, epochs) = world.files(1, "leader-epoch-checkpoint").remove(0);
+        let mut lines: Vec<_> = super::text(&epochs).lines().map(str::to_owned).collect();
+        lines[2] = format!("{} 0", lines[2].split(' ').next().unwrap());
+        world.cluster.broker(1).host().disk.replace(&path, (lines.join("\n") + "\n").as_bytes(), true).unwrap();
+        world.restart(1).await;
+        world.elect(&[1, 3, 2]).await;
+        world.restart(3).await;
+        assert_eq!((world.state().await, world.loss_reporters().await, world.has_stray(3)), ((1, 3), vec![], false));
+        assert_eq!(world.dissenters(&[3, 1, 2]).await, [0; 0]);
     });
 }
 

@@ -2,9 +2,10 @@
 
 use super::{NAMES, SECOND, Scene, create, format_disk, holds, until_whole};
 use crate::Broker;
-use crate::tests::several::config;
+use crate::tests::several::{config, shown};
 use ottla_host::tasks::{TaskHandle, Tasks};
 use ottla_host::{BoxFuture, Host, Monotonic, Watched};
+use ottla_messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use ottla_messages::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
 use ottla_messages::metadata::MetadataRequest;
 use ottla_sim::Sim;
@@ -78,13 +79,40 @@ async fn start(sim: Sim) -> (Scene, [Arc<Watched<WorkerState>>; 3]) {
     (scene, workers)
 }
 
-/// Returns the number of unfenced brokers and the epoch of the quorum, according to one node.
-async fn membership(scene: &Scene, at: usize) -> (usize, i32) {
-    let brokers = scene.call(at, 12, &MetadataRequest::default()).await.unwrap().body().unwrap().brokers.len();
+/// Returns the leader and the epoch of the quorum, according to one node.
+async fn leadership(scene: &Scene, at: usize) -> (i32, i32) {
     let topic =
         RequestTopicData { topic_name: "__cluster_metadata".into(), partitions: vec![RequestPartitionData::default()] };
     let quorum = scene.call(at, 1, &DescribeQuorumRequest { topics: vec![topic] }).await.unwrap();
-    (brokers, quorum.body().unwrap().topics[0].partitions[0].leader_epoch)
+    let partition = &quorum.body().unwrap().topics[0].partitions[0];
+    (partition.leader_id, partition.leader_epoch)
+}
+
+/// Returns the number of unfenced brokers and the epoch of the quorum, according to one node.
+async fn membership(scene: &Scene, at: usize) -> (usize, i32) {
+    let brokers = scene.call(at, 12, &MetadataRequest::default()).await.unwrap().body().unwrap().brokers.len();
+    (brokers, leadership(scene, at).await.1)
+}
+
+#[test]
+fn forwarded_request_waits_for_the_workers_while_heartbeats_and_the_quorum_do_not() {
+    holds(async |sim| {
+        let (scene, workers) = start(sim).await;
+        let (leader, epoch) = leadership(&scene, 0).await;
+        let (active, other) = (leader as usize - 1, leader as usize % NAMES.len());
+        workers[active].change(|_| WorkerState::Saturated);
+        let topic =
+            CreatableTopic { name: "forwarded".into(), num_partitions: 1, replication_factor: 1, ..Default::default() };
+        drop(
+            scene
+                .call(other, 7, &CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, validate_only: false })
+                .await,
+        );
+        scene.sim.sleep(11 * SECOND).await;
+        assert!(!shown(&scene.sim, &scene.client, NAMES[other]).await.contains_key("forwarded"));
+        workers[active].change(|_| WorkerState::Free);
+        assert_eq!(membership(&scene, other).await, (3, epoch));
+    });
 }
 
 #[test]

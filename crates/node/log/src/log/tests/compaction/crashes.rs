@@ -192,7 +192,11 @@ fn a_reader_that_opens_a_replaced_segment_late_finds_its_old_files() {
     // The cache of open files may close any at any time.
     old[0].close_files();
     assert_eq!(old[0].log_file(view.home()).unwrap().len().unwrap(), size);
-    assert_eq!(old[0].all_aborted(view.home()).unwrap().len(), 1, "the marker is still there, and so is its entry");
+    assert_eq!(
+        old[0].unproven_aborted(view.home()).unwrap().len(),
+        1,
+        "the marker is still there, and so is its entry"
+    );
 }
 
 #[test]
