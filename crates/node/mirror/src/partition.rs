@@ -29,7 +29,7 @@ use ottla_wire::batch::{BatchHeader, HEADER_SIZE, StoredBatches};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::ops::Range;
 
-/// Times that a damaged batch is fetched again.
+/// Times that a damaged batch is fetched again before it is a failure.
 const DAMAGE_RETRIES: u32 = 3;
 /// Looks without a batch after which a partition is fetched alone.
 const SILENT_LOOKS: u32 = 3;
@@ -413,10 +413,15 @@ impl Follower {
         self.trouble.take().is_some() | self.failure.take().is_some()
     }
 
-    /// Takes in that the batch at the end of the log has arrived damaged.
+    /// Takes in that the batch at the end of the log has arrived damaged. The fetches go on, because they make the source repair it.
     pub fn damaged(&mut self, log: &Log) -> Step {
         self.damaged += 1;
-        if self.damaged > DAMAGE_RETRIES { self.fail(Failure::Damaged(log.end)) } else { self.release(None) }
+        if self.damaged <= DAMAGE_RETRIES {
+            return self.release(None);
+        }
+        let step = self.fail(Failure::Damaged(log.end));
+        self.failed_on = None;
+        step
     }
 
     /// Takes in the source's log start, after it has refused the fetch offset. Its end is not asked for: a new leader may not

@@ -11,7 +11,7 @@ mod sync;
 pub use partition::{
     AppendError, BrokerContext, CatchUpStep, Change, ChangeSignal, CheckpointKind, CopyError, CopyPlan, FetchError,
     FetchedRecords, Identity, NotFollower, PartingPoint, Partition, Proposals, ReadLimit, ReadOptions, RequiredAcks,
-    Ticket, TransactionEnd, Unavailable, Watcher, Watching, Written,
+    StalledRead, Ticket, TransactionEnd, Unavailable, Watcher, Watching, Written,
 };
 
 #[cfg(test)]

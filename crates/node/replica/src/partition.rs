@@ -37,6 +37,7 @@ pub use follow::FetchedRecords;
 pub use markers::TransactionEnd;
 pub use new_copy::CopyPlan;
 pub use removed::PartingPoint;
+pub use stalls::StalledRead;
 pub use watch::{Change, ChangeSignal, Watcher, Watching};
 
 use crate::fetch::PartitionId;
@@ -85,8 +86,7 @@ pub struct Partition {
     durability: Durability,
     /// What the writer's holder is to tell the state.
     reports: Reports,
-    /// Of consumers, and of followers.
-    read_offsets: [stalls::ReadOffsets; 2],
+    reads: stalls::ReadHistory,
     absences: deletions::Absences,
     /// The monotonic time in nanoseconds until which the log's last page counts as cached.
     tail_cached_until: AtomicU64,
@@ -142,7 +142,7 @@ impl Partition {
             queue: WriteQueue::new(log, replica),
             reports: Reports::default(),
             tail_cached_until: AtomicU64::new(0),
-            read_offsets: Default::default(),
+            reads: stalls::ReadHistory::default(),
             absences: deletions::Absences::default(),
             waiting: Waiting::default(),
         });
@@ -252,10 +252,10 @@ impl Partition {
             ReadLimit::Stable => self.stable(),
             ReadLimit::End => self.view.end(),
         };
-        if reading.from < upto && reading.from >= self.view.start() {
-            self.note_read(&reading);
-        }
         let slice = self.view.read(reading.from, upto, reading.max_bytes, reading.at_least_one)?;
+        if reading.from < upto {
+            self.note_read(reading.upto, &slice);
+        }
         if slice.file.is_some() {
             self.activate();
         }
@@ -288,7 +288,10 @@ impl Partition {
     }
 
     fn publish_progress(&self, log: &Log) {
-        self.durability.set_flushed(log.recovery_point());
+        if self.recovery_point() != log.recovery_point() {
+            self.durability.set_flushed(log.recovery_point());
+            self.waiting.progress.notify_waiters();
+        }
         self.cleaned.store(log.cleaned().map_or(-1, |offset| offset.0), Ordering::SeqCst);
     }
 

@@ -22,15 +22,13 @@ use std::time::Duration;
 pub const CHANGE_MAX: Duration = Duration::from_secs(3);
 /// Longest wait for the replica to be in sync, and for its records to be committed and synced.
 const SETTLE_MAX: Duration = Duration::from_secs(10);
-/// Interval at which a wait reads the state of the replica again.
-const RECHECK: Duration = Duration::from_millis(100);
 /// Pause after a source has sent nothing usable. A follower learns the high watermark one fetch later.
 const SOURCE_PAUSE: Duration = Duration::from_secs(1);
 /// Throttled fetches in a row after which a source counts as silent. Apache Kafka applies the quotas of clients to a repair.
 const THROTTLED_MAX: u32 = 120;
 
 /// The damaged replica and its partition at one moment.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReplicaSnapshot {
     /// The broker with the damage.
     pub own: BrokerId,
@@ -82,6 +80,8 @@ pub enum RepairEffect {
     Copy(BrokerId),
     /// Swap the replacements in.
     Swap(RepairScope),
+    /// Continue when the [`ReplicaSnapshot`] changes, or at this time.
+    AwaitChange(Monotonic),
     /// Continue at this time.
     Wait(Monotonic),
     /// The attempt is over.
@@ -242,7 +242,7 @@ impl RepairAttempt {
 
     fn await_successor(&mut self, now: Monotonic, replica: &ReplicaSnapshot, deadline: Monotonic) -> RepairEffect {
         if replica.leads && now < deadline {
-            self.enter(RepairPhase::Yielding(deadline), RepairEffect::Wait(deadline.min(now + RECHECK)))
+            self.enter(RepairPhase::Yielding(deadline), RepairEffect::AwaitChange(deadline))
         } else if replica.leads && !planted::active(Bug::AbruptHandOver) {
             // The pause is ending, so a later election could lose records with acks=1.
             self.enter(RepairPhase::Withdrawing, RepairEffect::Withdraw)
@@ -282,7 +282,7 @@ impl RepairAttempt {
         if now >= deadline {
             return RepairEffect::End(Err(RepairError::Unsettled));
         }
-        self.enter(phase, RepairEffect::Wait(deadline.min(now + RECHECK)))
+        self.enter(phase, RepairEffect::AwaitChange(deadline))
     }
 
     /// Begins a copy from the next intact member of the ISR. Without one, the attempt ends with `failure`.

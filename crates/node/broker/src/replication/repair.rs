@@ -81,7 +81,9 @@ impl RepairDriver<'_> {
         let mut event = RepairEvent::Continued;
         let failed = |error: io::Error| RepairError::Disk(error.to_string());
         loop {
-            let outcome = match attempt.step(self.around.host.clock.monotonic(), &self.snapshot(), event) {
+            let now = self.around.host.clock.monotonic();
+            let replica = self.snapshot();
+            let outcome = match attempt.step(now, &replica, event) {
                 RepairEffect::Probe(source) => Ok(self.probe(source).await),
                 RepairEffect::HandOver => Ok(self.hand_over().await),
                 RepairEffect::Withdraw => {
@@ -92,6 +94,11 @@ impl RepairDriver<'_> {
                 RepairEffect::Begin(scope, end) => self.begin(scope, end).await,
                 RepairEffect::Copy(source) => self.copy(source).await,
                 RepairEffect::Swap(scope) => self.swap(scope).await,
+                RepairEffect::AwaitChange(until) => {
+                    let changed = self.partition.until(|| self.snapshot() != replica);
+                    self.around.host.within(until.since(now), changed).await;
+                    Ok(RepairEvent::Continued)
+                }
                 RepairEffect::Wait(until) => {
                     self.around.host.tasks.sleep_until(until).await;
                     Ok(RepairEvent::Continued)

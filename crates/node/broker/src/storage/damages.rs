@@ -4,13 +4,11 @@ use ottla_host::{Backoff, Host, Monotonic};
 use ottla_log::verify::SegmentDamage;
 use ottla_metadata::condition::DamagedSegment;
 use ottla_replica::Partition;
-use ottla_replica::fetch::PartitionId;
 use ottla_wire::ids::Offset;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::path::PathBuf;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 
@@ -43,19 +41,11 @@ impl KnownDamage {
     }
 }
 
-/// Lock order: both locks are leaves.
+/// Lock order: the lock is a leaf.
 #[derive(Default)]
 pub(crate) struct Damages {
     known: Mutex<BTreeMap<PathBuf, KnownDamage>>,
     added: Notify,
-    /// The fetch offsets of readers that have failed somewhere among them.
-    pub(super) retraced: Mutex<BTreeMap<PartitionId, RetracedReads>>,
-}
-
-/// The fetches of a partition that the verifier has yet to repeat.
-pub(super) struct RetracedReads {
-    pub(super) partition: Weak<Partition>,
-    pub(super) offsets: RangeInclusive<Offset>,
 }
 
 impl Damages {

@@ -196,6 +196,9 @@ impl Log {
 
     /// Checks a batch against its producer's state. A batch that seems out of order may repeat one that only the log has.
     fn check_producer(&mut self, facts: &Facts, origin: Origin, pending: &[(Facts, i64)]) -> Verdict {
+        if let Some(verdict) = origin.is_client().then(|| self.check_forgotten(facts)).flatten() {
+            return verdict;
+        }
         let verdict = self.producers.check(facts, origin, pending);
         if verdict == Verdict::Accept && origin.is_client() && self.lacks_memory_for(facts.producer_id) {
             return Verdict::Refuse(Refusal::TooManyProducers);

@@ -57,7 +57,7 @@ impl Log {
             drop(tail);
             replace(segment.base(), FileKind::TimeIndex, &indexes.times)?;
             replace(segment.base(), FileKind::OffsetIndex, &indexes.offsets)?;
-            segment.close_files();
+            segment.reopen_indexes();
             rebuilt.push("offset and time indexes");
         }
         if segment.store_aborted(home)? {

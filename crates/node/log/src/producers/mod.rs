@@ -11,6 +11,7 @@ pub use check::{Origin, Refusal};
 pub use verify::{FirstBatch, Guard};
 
 use crate::segment::aborted::AbortedTransaction;
+use history::ForgottenProducers;
 use ottla_host::planted::{self, Bug};
 use ottla_wire::ids::{LeaderEpoch, Offset, ProducerId};
 use std::collections::{BTreeMap, VecDeque};
@@ -113,6 +114,7 @@ pub(crate) struct Producers {
     unreplicated: BTreeMap<i64, i64>,
     /// Producers that wait until their coordinator confirms a transaction here. A replay does not need them.
     verifying: BTreeMap<i64, Verification>,
+    forgotten: Option<Box<ForgottenProducers>>,
 }
 
 impl Producers {
@@ -204,6 +206,7 @@ impl Producers {
             producer.open_transaction.is_some() || now.saturating_sub(producer.timestamp) < expiration_ms
         });
         self.verifying.retain(|_, known| now.saturating_sub(known.since) < expiration_ms);
+        self.forgotten = None;
     }
 
     /// Removes the producers without an open transaction, where [`changes_cluster`] holds. Otherwise the first batch of a new
@@ -211,6 +214,7 @@ impl Producers {
     pub(crate) fn forget_idle(&mut self) {
         if !planted::active(Bug::KeptProducers) {
             self.producers.retain(|_, producer| producer.open_transaction.is_some());
+            self.forgotten = None;
         }
     }
 

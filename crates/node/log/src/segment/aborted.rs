@@ -9,6 +9,7 @@ use crate::verify::is_unreadable;
 use ottla_host::disk::{Open, read_exact_at};
 use ottla_wire::ids::{Offset, ProducerId};
 use std::io;
+use std::ops::Range;
 use std::sync::{MutexGuard, PoisonError};
 
 /// Bytes of an entry.
@@ -41,8 +42,13 @@ pub(super) struct AbortedIndex {
 
 #[derive(Clone, Debug)]
 enum IndexProof {
-    /// The file was not compared with the batches. The writer has added these entries meanwhile.
-    Pending(Vec<AbortedTransaction>),
+    /// The whole file was not compared with the batches.
+    Pending {
+        /// A reader from this offset on needs no other entries.
+        from: i64,
+        /// The entries that a proof has confirmed from there on, and those that the writer has added.
+        entries: Vec<AbortedTransaction>,
+    },
     /// The file is right if it has this digest.
     Digest(u64),
     /// The file is wrong, and these entries are right.
@@ -51,8 +57,11 @@ enum IndexProof {
 
 /// Continues a digest, which is 0 for no bytes. Each step is reversible, so a change within one word always changes the result.
 fn digest(former: u64, bytes: &[u8]) -> u64 {
-    let words = bytes.as_chunks::<2>().0.iter().map(|word| u64::from(u16::from_be_bytes(*word)));
-    words.fold(former, |sum, word| (sum.rotate_left(23) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15))
+    let mix = |sum: u64, word: u64| (sum.rotate_left(23) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    bytes.as_chunks::<SIZE>().0.iter().fold(former, |sum, [high, low, fields @ ..]| {
+        let version = mix(sum, u16::from_le_bytes([*high, *low]).into());
+        fields.as_chunks().0.iter().copied().map(u64::from_le_bytes).fold(version, mix)
+    })
 }
 
 /// Returns the entries in the bytes of a file.
@@ -65,10 +74,13 @@ pub(crate) fn serialize(entries: &[AbortedTransaction]) -> Vec<u8> {
     entries.iter().flat_map(|entry| entry.to_bytes()).collect()
 }
 
+impl IndexProof {
+    const NONE: IndexProof = IndexProof::Pending { from: i64::MAX, entries: Vec::new() };
+}
+
 impl AbortedIndex {
     pub(super) const EMPTY: AbortedIndex = AbortedIndex { count: Some(0), exists: false, proof: IndexProof::Digest(0) };
-    pub(super) const UNREAD: AbortedIndex =
-        AbortedIndex { count: None, exists: false, proof: IndexProof::Pending(Vec::new()) };
+    pub(super) const UNREAD: AbortedIndex = AbortedIndex { count: None, exists: false, proof: IndexProof::NONE };
 }
 
 impl AbortedTransaction {
@@ -143,15 +155,17 @@ impl Segment {
             IndexProof::Digest(sum) => *sum = digest(*sum, &entry.to_bytes()),
             // A proof may have read the marker already.
             IndexProof::Rebuilt(entries) if entries.last().is_some_and(|it| it.last_offset >= entry.last_offset) => {}
-            IndexProof::Pending(entries) | IndexProof::Rebuilt(entries) => entries.push(entry),
+            IndexProof::Pending { entries, .. } | IndexProof::Rebuilt(entries) => entries.push(entry),
         }
         Ok(())
     }
 
-    /// Returns the aborted transactions in the order of their markers, or None if they are not proven.
-    pub(crate) fn proven_aborted(&self, home: &Home) -> io::Result<Option<Vec<AbortedTransaction>>> {
+    /// Returns the aborted transactions for a reader from `start` on, in the order of their markers, or None if they are not proven.
+    pub(crate) fn proven_aborted(&self, home: &Home, start: i64) -> io::Result<Option<Vec<AbortedTransaction>>> {
         let (count, sum) = match &*self.aborted_index() {
-            AbortedIndex { proof: IndexProof::Pending(_), .. } => return Ok(None),
+            AbortedIndex { proof: IndexProof::Pending { from, entries }, .. } => {
+                return Ok((*from <= start).then(|| entries.clone()));
+            }
             AbortedIndex { proof: IndexProof::Rebuilt(entries), .. } => return Ok(Some(entries.clone())),
             AbortedIndex { proof: IndexProof::Digest(sum), count, .. } => (count.unwrap_or(0), *sum),
         };
@@ -161,9 +175,23 @@ impl Segment {
         }
         let mut index = self.aborted_index();
         if matches!(index.proof, IndexProof::Digest(_)) {
-            index.proof = IndexProof::Pending(Vec::new());
+            index.proof = IndexProof::NONE;
         }
         Ok(None)
+    }
+
+    /// Ends a proof that has confirmed these entries for the markers among `offsets`. Returns all entries from there on.
+    pub(crate) fn accept_recent_aborted(
+        &self,
+        mut confirmed: Vec<AbortedTransaction>,
+        offsets: Range<i64>,
+    ) -> Vec<AbortedTransaction> {
+        if let IndexProof::Pending { from, entries } = &mut self.aborted_index().proof {
+            confirmed.extend(entries.iter().filter(|entry| entry.last_offset.0 >= offsets.end));
+            entries.clone_from(&confirmed);
+            *from = offsets.start;
+        }
+        confirmed
     }
 
     /// Ends a proof, which has found these entries for the markers before `end`. Returns all entries.
@@ -174,7 +202,7 @@ impl Segment {
         is_file_right: bool,
     ) -> Vec<AbortedTransaction> {
         let mut index = self.aborted_index();
-        if let IndexProof::Pending(added) = &index.proof {
+        if let IndexProof::Pending { entries: added, .. } = &index.proof {
             entries.extend(added.iter().filter(|entry| entry.last_offset.0 >= end));
         }
         index.exists |= !entries.is_empty();
@@ -190,7 +218,7 @@ impl Segment {
     pub(crate) fn store_aborted(&self, home: &Home) -> io::Result<bool> {
         let bytes = match &self.aborted_index().proof {
             IndexProof::Rebuilt(entries) => serialize(entries),
-            IndexProof::Pending(_) | IndexProof::Digest(_) => return Ok(false),
+            IndexProof::Pending { .. } | IndexProof::Digest(_) => return Ok(false),
         };
         let is_wrong = self.stored_aborted(home)? != bytes;
         if is_wrong {
@@ -203,7 +231,7 @@ impl Segment {
 
     /// Returns the best known entries, for a file that is proven before its use. No reader may get them.
     pub(crate) fn unproven_aborted(&self, home: &Home) -> io::Result<Vec<AbortedTransaction>> {
-        self.proven_aborted(home)?.map_or_else(|| self.stored_aborted(home).map(|bytes| parse(&bytes)), Ok)
+        self.proven_aborted(home, self.base())?.map_or_else(|| self.stored_aborted(home).map(|bytes| parse(&bytes)), Ok)
     }
 
     /// Returns the bytes of the file, or none if it has lost any.

@@ -11,6 +11,7 @@ use crate::home::Home;
 use ottla_wire::batch::HEADER_SIZE;
 use ottla_wire::ids::Offset;
 use std::io;
+use std::sync::atomic::Ordering;
 
 /// Entries of the offset index that a lookup tries, before it starts with the first batch.
 const ENTRIES_TRIED: usize = 4;
@@ -128,7 +129,7 @@ impl Segment {
             if entry.position == 0 || self.confirms_offset(home, entry)? {
                 return Ok(u64::from(entry.position));
             }
-            home.report_damage(Offset(self.base()));
+            self.report_index(home);
             count = at;
         }
         Ok(0)
@@ -180,7 +181,19 @@ impl Segment {
         if self.confirms_time(home, entry)? {
             return Ok(Some(entry));
         }
-        home.report_damage(Offset(self.base()));
+        self.report_index(home);
         Ok(None)
+    }
+
+    fn report_index(&self, home: &Home) {
+        if !self.is_index_reported.swap(true, Ordering::Relaxed) {
+            home.report_damage(Offset(self.base()));
+        }
+    }
+
+    /// Has the next lookups read the offset index and the time index anew, after their files were replaced.
+    pub(crate) fn reopen_indexes(&self) {
+        self.close_files();
+        self.is_index_reported.store(false, Ordering::Relaxed);
     }
 }

@@ -62,6 +62,8 @@ pub(crate) struct Segment {
     max_timestamp: AtomicI64,
     /// Whether `max_timestamp` covers all batches, even if the time index was cut short.
     timestamp_confirmed: AtomicBool,
+    /// Whether a wrong index entry was reported. The active segment keeps its indexes, and must not be verified again and again.
+    is_index_reported: AtomicBool,
     /// A leaf of the lock order, held without system calls.
     aborted: Mutex<AbortedIndex>,
     /// See [`Segment::lock_abort_proof`]. It is held across reads, so only threads that may wait take it.
@@ -104,6 +106,7 @@ impl Segment {
             hints: Default::default(),
             max_timestamp: AtomicI64::new(i64::MIN),
             timestamp_confirmed: AtomicBool::new(false),
+            is_index_reported: AtomicBool::new(false),
             aborted: Mutex::new(AbortedIndex::UNREAD),
             abort_proof: Mutex::default(),
             tail: RwLock::new(tail),

@@ -4,6 +4,9 @@
 //! headers, from the newest producer snapshot on. Later uses compare it with a digest in memory. If the index and the headers
 //! disagree, the checksums of the batches decide which of them is damaged.
 //!
+//! Most consumers read near the end of a log, and must not wait for a whole segment after each start. They need only the entries
+//! whose markers follow their offset, and the batches from there on prove those.
+//!
 //! A segment without that file is taken to have no abort until its next verification. Otherwise the first read after a start
 //! would have to read every later segment.
 
@@ -11,6 +14,7 @@ use super::abort_replay::AbortReplay;
 use super::{ReadError, View, marker_at};
 use crate::producers::Facts;
 use crate::segment::aborted::{self, AbortedTransaction};
+use crate::segment::lookup::Found;
 use crate::segment::scan::{REPLAY, Scan, Stop};
 use crate::segment::{Segment, Tip};
 use ottla_host::cold;
@@ -21,17 +25,25 @@ use std::io;
 use std::sync::Arc;
 
 impl View {
-    /// Returns the aborted transactions of the last of `segments`, which begin with the first segment of the log.
-    pub(crate) fn aborted_in(&self, segments: &[Arc<Segment>]) -> Result<Vec<AbortedTransaction>, ReadError> {
+    /// Returns the aborted transactions of the last of `segments`, for a reader from `start` on. `segments` begin with the first
+    /// segment of the log.
+    pub(crate) fn aborted_in(
+        &self,
+        segments: &[Arc<Segment>],
+        start: i64,
+    ) -> Result<Vec<AbortedTransaction>, ReadError> {
         let Some(segment) = segments.last() else { return Ok(Vec::new()) };
         if !segment.has_aborted_index(self.home())? {
             return Ok(Vec::new());
         }
-        if let Some(entries) = segment.proven_aborted(self.home())? {
+        if let Some(entries) = segment.proven_aborted(self.home(), start)? {
             return Ok(entries);
         }
         if !cold::may_wait() {
             return Err(cold::miss().into());
+        }
+        if let Some(entries) = self.prove_recent_aborted(segment, start)? {
+            return Ok(entries);
         }
         let proven = self.prove_aborted(segments);
         match &proven {
@@ -42,11 +54,42 @@ impl View {
         proven
     }
 
-    /// Like [`View::aborted_in`], also for a segment without the file. Call it on a thread that may wait.
+    /// Proves the entries for a reader from `start` on by the end of the segment. Returns None if that takes the whole segment.
+    fn prove_recent_aborted(
+        &self,
+        segment: &Segment,
+        start: i64,
+    ) -> Result<Option<Vec<AbortedTransaction>>, ReadError> {
+        let damaged_at = segment.lock_abort_proof();
+        if let Some(entries) = segment.proven_aborted(self.home(), start)? {
+            return Ok(Some(entries));
+        }
+        let mut stored = aborted::parse(&segment.stored_aborted(self.home())?);
+        let tip = segment.tip();
+        let end = segment.base() + i64::from(tip.end);
+        // Twice the reader's distance bounds the work for readers that begin ever earlier. One that has skipped damage goes on.
+        let from = if damaged_at.is_some() { start } else { start - (end - start) };
+        if from <= segment.base() {
+            return Ok(None);
+        }
+        let Found::At(position) = segment.position_of(self.home(), from)? else { return Ok(None) };
+        if damaged_at.is_some_and(|damaged| damaged >= position) {
+            return Ok(None);
+        }
+        stored.retain(|entry| entry.last_offset.0 >= from);
+        let mut replay = AbortReplay::new(from, &stored);
+        match self.replay_aborts(&mut replay, segment, position, tip) {
+            Err(ReadError::Damaged { .. }) => Ok(None),
+            Err(error) => Err(error),
+            Ok(_) => Ok((replay.finish() == stored).then(|| segment.accept_recent_aborted(stored, from..end))),
+        }
+    }
+
+    /// Returns all aborted transactions of the last of `segments`, also if it lacks the file. Call it on a thread that may wait.
     pub(crate) fn prove_aborted(&self, segments: &[Arc<Segment>]) -> Result<Vec<AbortedTransaction>, ReadError> {
         let Some(segment) = segments.last() else { return Ok(Vec::new()) };
         let mut damaged_at = segment.lock_abort_proof();
-        if let Some(entries) = segment.proven_aborted(self.home())? {
+        if let Some(entries) = segment.proven_aborted(self.home(), segment.base())? {
             return Ok(entries);
         }
         if let Some(position) = *damaged_at {
@@ -72,7 +115,7 @@ impl View {
         let parts: Vec<_> = segments[first..].iter().map(|segment| (segment, segment.tip())).collect();
         let mut end = own.base();
         for (segment, tip) in &parts {
-            end = self.replay_aborts(&mut replay, segment, *tip)?;
+            end = self.replay_aborts(&mut replay, segment, 0, *tip)?;
         }
         let entries = replay.finish();
         let is_file_right = aborted::serialize(&entries) == stored;
@@ -82,13 +125,19 @@ impl View {
         Ok(own.accept_aborted(entries, end, is_file_right))
     }
 
-    /// Replays a segment up to `tip`, and returns the offset there.
-    fn replay_aborts(&self, replay: &mut AbortReplay, segment: &Segment, tip: Tip) -> Result<i64, ReadError> {
+    /// Replays a segment from the byte `position` to `tip`, and returns the offset there.
+    fn replay_aborts(
+        &self,
+        replay: &mut AbortReplay,
+        segment: &Segment,
+        position: u64,
+        tip: Tip,
+    ) -> Result<i64, ReadError> {
         let end = segment.base() + i64::from(tip.end);
         let mut next = segment.base();
         if tip.size > 0 {
             let file = segment.log_file(self.home())?;
-            let mut scan = Scan::new(&*file, 0, tip.size.into(), vec![0; REPLAY.min(tip.size as usize)]);
+            let mut scan = Scan::new(&*file, position, tip.size.into(), vec![0; REPLAY.min(tip.size as usize)]);
             while let Some((at, header)) = scan.next()? {
                 let offset = header.offset().0;
                 if offset < next || header.last_offset().0 >= end {

@@ -20,7 +20,7 @@ struct TransactionSpan {
 
 /// The transactions at a point of a log that is read from front to back.
 pub(super) struct AbortReplay {
-    /// The base offset of the segment whose index is checked.
+    /// The offset from which on the markers are checked.
     base: i64,
     /// The stored entries by their markers.
     stored: BTreeMap<i64, AbortedTransaction>,
@@ -33,7 +33,7 @@ pub(super) struct AbortReplay {
 }
 
 impl AbortReplay {
-    /// Begins a replay that ends with the segment at `base`.
+    /// Begins a replay that checks the entries for the markers from `base` on.
     pub(super) fn new(base: i64, stored: &[AbortedTransaction]) -> AbortReplay {
         let stored = stored.iter().map(|entry| (entry.last_offset.0, *entry)).collect();
         AbortReplay { base, stored, spans: BTreeMap::new(), earliest: 0, open: BTreeSet::new(), entries: Vec::new() }
@@ -66,7 +66,7 @@ impl AbortReplay {
 
     /// Takes offsets without a batch. An operator may have given up a marker there, and its transaction stays aborted.
     pub(super) fn pass_gap(&mut self, gap: Range<i64>) {
-        if gap.is_empty() || gap.start < self.base {
+        if gap.is_empty() || gap.end <= self.base {
             return;
         }
         let orphans: Vec<_> = self.stored.range(gap).map(|(_, entry)| *entry).collect();

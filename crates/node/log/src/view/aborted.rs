@@ -52,7 +52,7 @@ impl View {
         let first = segments.partition_point(|segment| segment.base() <= range.start.0.max(local_start));
         let mut found = Vec::new();
         for (at, segment) in segments.iter().enumerate().skip(first.saturating_sub(1)) {
-            let entries = match self.aborted_in(&segments[..=at]) {
+            let entries = match self.aborted_in(&segments[..=at], range.start.0) {
                 Err(ReadError::Damaged { .. }) if self.has_ended_before(segment, range.end)? => break,
                 entries => entries?,
             };

@@ -143,7 +143,7 @@ impl View {
         let indexes = self.audited_indexes(segment)?;
         // Remote retention relies on the timestamp, and cannot check it any more.
         segment.confirm_max_timestamp(self.home())?;
-        let aborted = aborted::serialize(&self.aborted_in(segments).map_err(|error| match error {
+        let aborted = aborted::serialize(&self.aborted_in(segments, base.0).map_err(|error| match error {
             ReadError::Io(error) => error,
             ReadError::OutOfRange { .. } | ReadError::Tiered { .. } | ReadError::Damaged { .. } => {
                 io::Error::other(error)

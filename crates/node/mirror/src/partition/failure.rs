@@ -80,7 +80,7 @@ impl Failure {
             ),
             Failure::Damaged(offset) => Trouble::new(
                 format!("The source sends a damaged batch at offset {offset}."),
-                "Move the partition's leader there to a replica that has the batch whole. Copying then goes on.",
+                "Copying goes on once the source has repaired it, or is led by a replica that has the batch whole.",
             ),
         }
     }

@@ -142,7 +142,7 @@ fn batches_above_our_epoch_wait() {
 }
 
 #[test]
-fn batch_that_never_comes_whole_is_fetched_three_more_times() {
+fn batch_that_never_comes_whole_is_a_failure_after_three_retries_and_is_fetched_on() {
     let mut follower = agreed(RULES);
     for attempt in 0..4 {
         assert_eq!(follower.failure(), None, "attempt {attempt}");
@@ -150,6 +150,7 @@ fn batch_that_never_comes_whole_is_fetched_three_more_times() {
         assert_eq!(fetched(&mut follower, &LOG, 11, &batch(10, 5, "next")[..64]), Step::Release);
     }
     assert_eq!(follower.failure(), Some(&Failure::Damaged(Offset(10))));
+    assert!(follower.surveyed(led(5)).is_some());
 }
 
 #[test]

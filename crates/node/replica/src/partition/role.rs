@@ -138,6 +138,7 @@ impl Partition {
         writer.replica.step(&moment, event, &mut writer.effects);
         writer.is_copy = assignment.intake.is_copy();
         self.hold_deletions(writer, assignment);
+        self.waiting.progress.notify_waiters();
         if writer.new_copy.as_ref().is_some_and(|copy| self.check_follows(writer, copy.epoch).is_err()) {
             self.abandon_copy(writer);
         }

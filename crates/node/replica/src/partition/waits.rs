@@ -71,6 +71,23 @@ impl Partition {
         Ok(())
     }
 
+    /// Waits until a condition on the role, the ISR, the high watermark or the recovery point holds. The caller limits the time.
+    pub async fn until(self: &Arc<Self>, holds: impl Fn() -> bool) {
+        let signal = ChangeSignal::new();
+        let _ringing = self.ring_on_change(&signal);
+        loop {
+            let progress = self.waiting.progress.notified();
+            if holds() {
+                return;
+            }
+            tokio::select! {
+                biased;
+                () = signal.rung() => {}
+                () = progress => {}
+            }
+        }
+    }
+
     /// Which follower a consumer at `offset` reads from, of those that `is_near` names; None for this broker.
     pub async fn nearest(&self, offset: Offset, is_near: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
         self.queue.when_free(self, |writer| writer.replica.leader()?.nearest(offset, &is_near)).await

@@ -67,7 +67,7 @@ struct Entry {
 /// The watchers of a partition. `entries` comes before the locks of watchers in the lock order, and after all others.
 #[derive(Default)]
 pub(crate) struct Waiting {
-    /// Notified when the queue has room again, when the journal holds more, and by [`Partition::ring`].
+    /// Notified when the queue has room again, when the journal holds more, after a sync or an assignment, and by [`Partition::ring`].
     pub(super) progress: Notify,
     any: AtomicBool,
     entries: Mutex<Vec<Entry>>,

@@ -59,6 +59,7 @@ impl Scene {
             RepairEffect::Begin(scope, end) => format!("begin {scope:?} before {end}"),
             RepairEffect::Copy(source) => format!("copy from {source}"),
             RepairEffect::Swap(scope) => format!("swap {scope:?}"),
+            RepairEffect::AwaitChange(until) => format!("await a change for {:?}", until.since(self.now)),
             RepairEffect::Wait(until) => format!("wait {:?}", until.since(self.now)),
             RepairEffect::End(Ok(())) => "repaired".to_owned(),
             RepairEffect::End(Err(RepairError::Silent(source, _))) => format!("failed: broker {source} is silent"),
@@ -80,7 +81,7 @@ fn broken_rule(seed: u64) -> Option<&'static str> {
     let mut event = RepairEvent::Continued;
     let mut is_offered = false;
     for _ in 0..2_000 {
-        if random.below(20) == 0 || now == Monotonic(0) {
+        if random.below(8) == 0 || now == Monotonic(0) {
             replica.leads = random.coin();
             replica.absent = (1..=3).filter(|_| random.below(4) == 0).map(BrokerId).collect();
             replica.settled_end = Offset(if random.coin() { 9 } else { 10 });
@@ -108,7 +109,7 @@ fn broken_rule(seed: u64) -> Option<&'static str> {
             }
             RepairEffect::Close(_) => RepairEvent::Closed(Offset(10)),
             RepairEffect::Begin(..) | RepairEffect::Swap(_) => RepairEvent::Continued,
-            RepairEffect::Wait(until) => {
+            RepairEffect::AwaitChange(until) | RepairEffect::Wait(until) => {
                 now = until;
                 RepairEvent::Continued
             }

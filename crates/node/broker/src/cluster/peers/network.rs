@@ -44,7 +44,7 @@ struct Line {
     failing: Option<Monotonic>,
     /// Whether that was logged.
     is_told: bool,
-    /// Whether the last warning was about a denial.
+    /// Whether a denial was logged since the last response.
     is_denied: bool,
     /// Requests in a row that the node has rejected.
     rejections: u32,
@@ -271,6 +271,7 @@ impl Shared {
         self.control.membership.set_astray(false);
         let mut line = self.state(to.id);
         (line.failing, line.is_foreign) = (None, false);
+        line.is_denied = false;
         line.rejections = 0;
         if std::mem::take(&mut line.is_told) {
             tracing::info!("controller {} can be reached again", name(to));
@@ -284,8 +285,9 @@ impl Shared {
             self.control.membership.set_astray(true);
         }
         let mut lines = self.lines.lock();
-        // All controllers of the other cluster return the same error, so one log line is enough.
-        let is_known = is_foreign && lines.values().any(|line| line.is_foreign);
+        // All controllers return the same error, and one may be known both by its id and by its address. So one log line is enough.
+        let has_same_cause = |line: &Line| (is_foreign && line.is_foreign) || (failure.is_denial() && line.is_denied);
+        let is_known = lines.values().any(has_same_cause);
         let line = lines.entry(to.id).or_default();
         let since = *line.failing.get_or_insert(now);
         // A node that was down at first and refuses this one now needs another remedy.

@@ -2,7 +2,6 @@
 
 use super::facts::by_dir;
 use crate::storage::Storage;
-use crate::storage::damages::RetracedReads;
 use crate::storage::threads::on_thread;
 use ottla_log::log::VerifySource;
 use ottla_log::verify::{Verification, VerifyStep, closed_bases};
@@ -18,46 +17,21 @@ use std::time::Duration;
 const PAUSE: Duration = Duration::from_secs(2);
 /// Looks at all segments in one interval.
 const ROUNDS: i64 = 2_000;
-/// Bytes that are verified from the offset of a stalled reader: a few of its fetches.
+/// Bytes that are verified beyond the fetch of a stalled reader, which may have failed in the next ones.
 const STALL_BYTES: u64 = 4 << 20;
 /// Most stalls that are examined in one round. A real one comes again.
 const STALLS_MAX: usize = 8;
-/// The pause after retracing a reader, as a multiple of its duration. Some applications read a whole log again and again.
-const RETRACE_PAUSES: u32 = 4;
 /// Least bytes that a read counts against the rate.
 const READ_BYTES_MIN: u64 = 64 << 10;
 
-/// Verifies segments until the task is aborted.
+/// Verifies closed segments until the task is aborted. Each has a fixed time within the interval, so a restart needs no stored state.
 pub(super) async fn work(storage: Arc<Storage>) {
-    if storage.until_open().await.is_ok() {
-        futures_util::future::join(verify_closed(&storage), retrace_readers(&storage)).await;
-    }
-}
-
-/// Verifies all that stalled readers have fetched. An application may fail far behind the offset to which it returns.
-async fn retrace_readers(storage: &Storage) {
     let host = storage.host();
-    loop {
-        host.sleep(PAUSE).await;
-        let began = host.clock.monotonic();
-        let retraced = std::mem::take(&mut *storage.damages.retraced.lock());
-        for RetracedReads { partition, offsets } in retraced.into_values() {
-            let Some(partition) = partition.upgrade() else { continue };
-            let mut next = Some(*offsets.start());
-            while let Some(from) = next.filter(|from| from <= offsets.end()) {
-                next = verify(storage, &partition, from, VerifySource::PageCache, &mut { u64::MAX }).await;
-            }
-            verify_fetches(storage, &partition, *offsets.end()).await;
-        }
-        host.sleep(host.clock.monotonic().since(began) * RETRACE_PAUSES).await;
+    if storage.until_open().await.is_err() {
+        return;
     }
-}
-
-/// Each closed segment has a fixed time within the interval, so a restart needs no stored state.
-async fn verify_closed(storage: &Storage) {
-    let host = storage.host();
     let mut verified_until = host.clock.wall().0;
-    let partitions = || by_dir(storage).into_iter().flat_map(|dir| dir.partitions).collect::<Vec<_>>();
+    let partitions = || by_dir(&storage).into_iter().flat_map(|dir| dir.partitions).collect::<Vec<_>>();
     host.sleep(PAUSE).await;
     for partition in partitions() {
         for base in partition.when_free(|log| log.take_marked()).await {
@@ -67,13 +41,13 @@ async fn verify_closed(storage: &Storage) {
     loop {
         host.sleep(PAUSE).await;
         let now = host.clock.wall().0;
-        if (0..interval_ms(storage) / ROUNDS).contains(&(now - verified_until)) {
+        if (0..interval_ms(&storage) / ROUNDS).contains(&(now - verified_until)) {
             continue;
         }
         let period = std::mem::replace(&mut verified_until, now)..now;
-        if interval_ms(storage) > 0 {
+        if interval_ms(&storage) > 0 {
             for partition in partitions() {
-                verify_due(storage, &partition, &period).await;
+                verify_due(&storage, &partition, &period).await;
             }
         }
     }
@@ -101,27 +75,19 @@ fn is_due(hash: u64, interval_ms: i64, period: &Range<i64>) -> bool {
 pub(super) async fn verify_suspects(storage: &Storage) {
     let mut stalls = Vec::new();
     for partition in storage.context.take_read_partitions() {
-        stalls.extend(partition.take_stalls().map(|offsets| (partition.clone(), offsets)));
+        stalls.extend(partition.take_stalls().map(|stall| (partition.clone(), stall)));
     }
     let first = storage.host().clock.wall().0.unsigned_abs() as usize % stalls.len().max(1);
     stalls.rotate_left(first);
-    for (partition, offsets) in stalls.into_iter().take(STALLS_MAX) {
-        verify_fetches(storage, &partition, *offsets.start()).await;
-        if offsets.start() < offsets.end() {
-            let reads = RetracedReads { partition: Arc::downgrade(&partition), offsets };
-            storage.damages.retraced.lock().insert(partition.id(), reads);
+    for (partition, stall) in stalls.into_iter().take(STALLS_MAX) {
+        let mut from = stall.from;
+        let mut budget = STALL_BYTES + u64::from(stall.bytes);
+        while let Some(next) = verify(storage, &partition, from, VerifySource::PageCache, &mut budget).await {
+            from = next;
         }
     }
     for (partition, from) in storage.context.take_suspects() {
         verify(storage, &partition, from, VerifySource::PageCache, &mut { u64::MAX }).await;
-    }
-}
-
-/// Verifies a few fetches from an offset on.
-async fn verify_fetches(storage: &Storage, partition: &Arc<Partition>, mut from: Offset) {
-    let mut budget = STALL_BYTES;
-    while let Some(next) = verify(storage, partition, from, VerifySource::PageCache, &mut budget).await {
-        from = next;
     }
 }
 

@@ -99,6 +99,36 @@ fn no_wrong_bit_of_an_index_changes_a_result() {
 }
 
 #[test]
+fn reader_near_the_end_of_a_segment_gets_no_aborted_record_whichever_bit_is_wrong() {
+    for bit in 0..8 * 34 {
+        let (world, mut log) = written();
+        append_all(&mut log, &[transactional(24, 1, of(9, 0)), transactional(25, 1, of(7, 6))]);
+        mark(&mut log, of(9, -1), ControlKind::Abort);
+        mark(&mut log, of(7, -1), ControlKind::Abort);
+        world.close(log);
+        let name = names(&world, ".txnindex").pop().unwrap();
+        flip(&world, &name, 8 * (content(&world, &name).len() - 2 * 34) + bit);
+        let aborted = world.open().view().aborted_transactions(Offset(24), Offset(26)).unwrap();
+        let hides = |producer, at| {
+            let covers = |it: &AbortedTransaction| (it.first_offset.0..it.last_offset.0).contains(&at);
+            aborted.iter().any(|entry| entry.producer_id.0 == producer && covers(entry))
+        };
+        assert!(hides(9, 24) && hides(7, 25), "bit {bit}: {aborted:?}");
+    }
+}
+
+#[test]
+fn reader_near_the_end_of_a_segment_needs_none_of_its_first_batches() {
+    let (world, log) = written();
+    world.close(log);
+    // The magic byte of the first batch.
+    flip(&world, "00000000000000000000.log", 8 * 16 + 5);
+    let log = world.open();
+    assert_eq!(log.view().aborted_transactions(Offset(6), Offset(8)).unwrap().len(), 2);
+    assert!(matches!(log.view().aborted_transactions(Offset(1), Offset(8)), Err(ReadError::Damaged { .. })));
+}
+
+#[test]
 fn verification_builds_each_derived_file_again() {
     for (suffix, bit) in [(".index", 58), (".timeindex", 58), (".txnindex", 77), (".txnindex", 3), (".snapshot", 99)] {
         let (world, mut log) = written();

@@ -1,9 +1,9 @@
 //! Batches that a producer repeats after its state was read from a snapshot.
 
 use super::world::{NOW, World, append_all, batch, fill, producer, small};
-use crate::Refusal;
 use crate::log::{Appended, Log};
-use ottla_wire::ids::Offset;
+use crate::{LogConfig, Refusal};
+use ottla_wire::ids::{Offset, ProducerId};
 
 /// Sends three records of producer 7. Returns the offset of the batch that they repeat, or None if they are refused.
 fn repeat(log: &mut Log, epoch: i16, sequence: i32) -> Option<i64> {
@@ -78,4 +78,16 @@ fn search_for_earlier_batches_is_bounded() {
     world.close(log);
     let mut log = world.open();
     assert_eq!([0, 3].map(|sequence| repeat(&mut log, 0, sequence)), [None, offsets[0]]);
+}
+
+#[test]
+fn retry_of_a_producer_that_was_removed_to_save_memory_is_a_duplicate() {
+    let mut log = World::new(LogConfig { producer_expiration_ms: 1, ..small() }).create();
+    let offsets = write(&mut log, 0, &[0, 3, 6], 1);
+    let others: Vec<_> = (100..170).map(|id| batch(0, 1, 40, producer(id, 0, 0))).collect();
+    append_all(&mut log, &others);
+    log.forget_history(&others[0], 0);
+    assert!(!log.knows_producer(ProducerId(7)));
+    assert_eq!([0, 3, 6].map(|sequence| repeat(&mut log, 0, sequence)), offsets[..]);
+    assert!(matches!(append_all(&mut log, &[batch(0, 3, 40, producer(7, 0, 9))])[0], Appended::Written { .. }));
 }
