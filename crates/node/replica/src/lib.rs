@@ -3,6 +3,7 @@
 
 pub mod fetch;
 mod partition;
+pub mod repair;
 pub mod state;
 mod submit;
 mod sync;
@@ -10,7 +11,7 @@ mod sync;
 pub use partition::{
     AppendError, BrokerContext, CatchUpStep, Change, ChangeSignal, CheckpointKind, CopyError, CopyPlan, FetchError,
     FetchedRecords, Identity, NotFollower, PartingPoint, Partition, Proposals, ReadLimit, ReadOptions, RequiredAcks,
-    Ticket, TransactionEnd, Unavailable, Watcher, Watching, Written,
+    StalledRead, Ticket, TransactionEnd, Unavailable, Watcher, Watching, Written,
 };
 
 #[cfg(test)]

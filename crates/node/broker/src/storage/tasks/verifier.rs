@@ -1,10 +1,10 @@
-//! Looks for damaged segments: in all closed ones once in `ottla.log.verify.interval.ms`, and at once where a reader stalls.
+//! Looks for damaged segments: in all closed ones once in `ottla.log.verify.interval.ms`, and at once where a reader fails or stalls.
 
 use super::facts::by_dir;
 use crate::storage::Storage;
 use crate::storage::threads::on_thread;
 use ottla_log::log::VerifySource;
-use ottla_log::verify::{VerifyStep, closed_bases};
+use ottla_log::verify::{Verification, VerifyStep, closed_bases};
 use ottla_replica::Partition;
 use ottla_wire::ids::Offset;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -17,7 +17,7 @@ use std::time::Duration;
 const PAUSE: Duration = Duration::from_secs(2);
 /// Looks at all segments in one interval.
 const ROUNDS: i64 = 2_000;
-/// Bytes that are verified from the offset of a stalled reader: a few of its fetches.
+/// Bytes that are verified beyond the fetch of a stalled reader, which may have failed in the next ones.
 const STALL_BYTES: u64 = 4 << 20;
 /// Most stalls that are examined in one round. A real one comes again.
 const STALLS_MAX: usize = 8;
@@ -35,7 +35,7 @@ pub(super) async fn work(storage: Arc<Storage>) {
     host.sleep(PAUSE).await;
     for partition in partitions() {
         for base in partition.when_free(|log| log.take_marked()).await {
-            storage.damages.suspect(&partition, base);
+            partition.view().report_damage(base);
         }
     }
     loop {
@@ -75,17 +75,18 @@ fn is_due(hash: u64, interval_ms: i64, period: &Range<i64>) -> bool {
 pub(super) async fn verify_suspects(storage: &Storage) {
     let mut stalls = Vec::new();
     for partition in storage.context.take_read_partitions() {
-        stalls.extend(partition.take_stalls().map(|offset| (partition.clone(), offset)));
+        stalls.extend(partition.take_stalls().map(|stall| (partition.clone(), stall)));
     }
     let first = storage.host().clock.wall().0.unsigned_abs() as usize % stalls.len().max(1);
     stalls.rotate_left(first);
-    for (partition, mut from) in stalls.into_iter().take(STALLS_MAX) {
-        let mut budget = STALL_BYTES;
+    for (partition, stall) in stalls.into_iter().take(STALLS_MAX) {
+        let mut from = stall.from;
+        let mut budget = STALL_BYTES + u64::from(stall.bytes);
         while let Some(next) = verify(storage, &partition, from, VerifySource::PageCache, &mut budget).await {
             from = next;
         }
     }
-    while let Some((partition, from)) = storage.damages.next_suspect() {
+    for (partition, from) in storage.context.take_suspects() {
         verify(storage, &partition, from, VerifySource::PageCache, &mut { u64::MAX }).await;
     }
 }
@@ -129,7 +130,11 @@ async fn try_verify(
         (step, verification) = on_thread(host, &thread, move || (verification.step(), verification)).await;
         let bytes = match step? {
             VerifyStep::Intact(bytes) => bytes.max(READ_BYTES_MIN),
-            VerifyStep::Done(end) => return Ok(Some(end).filter(|end| *end > from)),
+            VerifyStep::Done(end) => {
+                let own = partition.clone();
+                on_thread(host, &thread, move || rebuild_derived(&own, verification)).await?;
+                return Ok(Some(end).filter(|end| *end > from));
+            }
             VerifyStep::Damaged(damage) => {
                 // A truncation that has changed the bytes has ended once the writer is free.
                 if partition.when_free(|log| damage.is_in(log.view())).await {
@@ -145,6 +150,15 @@ async fn try_verify(
         host.sleep(Duration::from_secs_f64(bytes as f64 / rate as f64)).await;
     }
     Ok(None)
+}
+
+fn rebuild_derived(partition: &Partition, verification: Verification) -> io::Result<()> {
+    match verification.check_derived() {
+        Ok(Some(files)) => partition.on_thread(|log| log.store_derived(&files)),
+        // Retention or compaction has removed a segment meanwhile.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        checked => checked.map(drop),
+    }
 }
 
 #[cfg(test)]
