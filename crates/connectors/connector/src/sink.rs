@@ -86,6 +86,10 @@ pub struct Batch {
     /// Reasons by offset. The lock, a leaf, lets a writer reject while it iterates over the records.
     #[doc(hidden)]
     pub rejected: Mutex<BTreeMap<i64, String>>,
+    /// The ascending offsets of the records that the writer holds back. It may still reject them in a later call.
+    /// When a batch is given back, they include the held records that it rejects.
+    #[doc(hidden)]
+    pub held: Vec<i64>,
     #[doc(hidden)]
     pub is_given_back: bool,
     #[doc(hidden)]
@@ -111,6 +115,7 @@ impl Batch {
             end,
             may_reject: false,
             rejected: Mutex::default(),
+            held: Vec::new(),
             is_given_back: false,
             is_put_off: false,
             counts: Vec::new(),

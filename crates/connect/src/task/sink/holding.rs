@@ -22,10 +22,17 @@ impl SinkTask<'_> {
     pub(super) async fn reject(&mut self, put: &mut Put) -> Done {
         let mut rejected = std::mem::take(put.batch.rejected.get_mut());
         rejected.retain(|offset, _| put.barrier.is_none_or(|barrier| *offset < barrier));
-        if let Some(lane) = self.lanes.get_mut(&put.place) {
-            lane.guard.leave_out_lettered(&mut rejected);
+        let mut batches = Vec::new();
+        match self.lanes.get_mut(&put.place) {
+            Some(lane) => {
+                lane.guard.leave_out_lettered(&mut rejected);
+                batches.extend(&lane.earlier);
+            }
+            // The partition is lost, so its next owner reads the held records again.
+            None => rejected.retain(|offset, _| put.batch.held.binary_search(offset).is_err()),
         }
-        self.inbox.reject(put.consumed.as_ref(), rejected).await
+        batches.extend(&put.consumed);
+        self.inbox.reject(&batches, rejected).await
     }
 
     /// Drops a writer whose target refuses every record. The next records wait in the lane, until a retry discards them.

@@ -57,16 +57,20 @@ impl<'a> Inbox<'a> {
         }
         self.skip(&bad).await?;
         self.attempt.counts().written.add(records.len() as u64);
-        Ok(Batch { may_reject: self.pipeline.is_tolerant(), ..Batch::new(records, consumed.end().offset) })
+        Ok(Batch { may_reject: self.is_tolerant(), ..Batch::new(records, consumed.end().offset) })
+    }
+
+    pub(super) fn is_tolerant(&self) -> bool {
+        self.pipeline.is_tolerant()
     }
 
     /// Handles the records that a writer has rejected.
-    pub(super) async fn reject(&mut self, consumed: Option<&Consumed>, mut reasons: BTreeMap<i64, String>) -> Done {
+    pub(super) async fn reject(&mut self, batches: &[&Consumed], mut reasons: BTreeMap<i64, String>) -> Done {
         if reasons.is_empty() {
             return Ok(());
         }
         let class = self.attempt.job.built_in()?.about.class();
-        let bad: Vec<_> = (consumed.into_iter().flat_map(Consumed::records))
+        let bad: Vec<_> = (batches.iter().copied().flat_map(Consumed::records))
             .filter_map(|raw| Some((raw, Refusal { stage: "TASK_PUT", class, why: reasons.remove(&raw.offset)? })))
             .collect();
         if let Some((offset, why)) = reasons.first_key_value() {

@@ -18,6 +18,8 @@ pub(super) struct Lane {
     pub(super) writer: Option<Box<dyn AnyWriter>>,
     /// Records that came while the writer worked.
     pub(super) waiting: Option<Consumed>,
+    /// The earlier batches with records that the writer holds, for their dead letters.
+    pub(super) earlier: Vec<Consumed>,
     /// The id that the consumer had for the topic when the writer was opened. The offsets are those of that topic.
     pub(super) topic_id: Uuid,
     /// The target has everything below this offset.
@@ -46,6 +48,7 @@ impl Lane {
         Lane {
             writer: Some(writer),
             waiting: None,
+            earlier: Vec::new(),
             topic_id,
             safe: stored,
             committed: None,
@@ -74,6 +77,15 @@ impl Lane {
         self.writer = Some(writer);
         self.advance(safe);
         self.waiting.take()
+    }
+
+    /// Keeps the batches that have one of these ascending offsets.
+    pub(super) fn keep_held(&mut self, last: Option<Consumed>, held: &[i64]) {
+        self.earlier.extend(last);
+        self.earlier.retain(|batch| {
+            let start = batch.records().next().map_or(i64::MAX, |first| first.offset);
+            held.get(held.partition_point(|offset| *offset < start)).is_some_and(|offset| *offset < batch.end().offset)
+        });
     }
 
     /// Notes that the target has everything below `safe`.

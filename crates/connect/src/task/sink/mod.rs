@@ -330,12 +330,14 @@ impl SinkTask<'_> {
         let Put { place, writer, batch, consumed, .. } = put;
         drop(batch.records);
         let Some(lane) = self.lanes.get_mut(&place) else { return Ok(()) };
+        let has_records = consumed.is_some();
+        lane.keep_held(consumed.filter(|_| batch.may_reject), &batch.held);
         let waiting = lane.finish(writer, safe);
         if std::mem::take(&mut lane.is_paused) || waiting.is_some() {
             self.consumer.resume(&[place.clone()].into());
         }
         let is_held = waiting.is_none() && self.hold_refused_topic(&place);
-        if let Some(lane) = self.lanes.get_mut(&place).filter(|_| consumed.is_some() && !is_held) {
+        if let Some(lane) = self.lanes.get_mut(&place).filter(|_| has_records && !is_held) {
             lane.guard.pass(safe);
         }
         let Some(waiting) = waiting else { return Ok(()) };
@@ -348,7 +350,8 @@ impl SinkTask<'_> {
         let before = put.batch.records.len();
         put.batch.end = put.barrier.unwrap_or(put.batch.end);
         put.batch.records.retain(|(offset, _)| *offset < put.batch.end && !rejected.contains_key(offset));
-        if put.batch.records.len() == before {
+        let rejects_held = put.batch.held.iter().any(|offset| rejected.contains_key(offset));
+        if put.batch.records.len() == before && !rejects_held {
             return Err(Fault::Stuck(format!("{}: the connector gives a batch back but rejects no record", put.place)));
         }
         self.reject(&mut put).await?;
@@ -405,7 +408,7 @@ impl SinkTask<'_> {
                 quiet.push(Put {
                     place: place.clone(),
                     writer,
-                    batch: Batch::new(Vec::new(), position.offset),
+                    batch: Batch { may_reject: self.inbox.is_tolerant(), ..Batch::new(Vec::new(), position.offset) },
                     consumed: None,
                     barrier: None,
                 });
