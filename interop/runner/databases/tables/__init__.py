@@ -4,7 +4,7 @@ import functools
 
 from ...connect import Checks
 from ..servers import MariaDb, MySql, Postgres
-from . import chance, copies, query, sink, ties, tls
+from . import chance, copies, families, order, query, sink, ties, tls, views
 from .bench import on_bench
 
 
@@ -13,6 +13,9 @@ def checks(options: argparse.Namespace) -> Checks:
     for kind in (Postgres, MySql, MariaDb):
         found |= {
             f"sink into {kind.SCHEME}: modes, dead letters, a second writer, resets, bad input": on_bench(kind, sink.STORIES),
+            f"order in {kind.SCHEME}: children in other topics, shared keys, held orphans": on_bench(kind, order.STORIES),
+            f"views into {kind.SCHEME}: plain JSON and NULL groups": on_bench(kind, views.STORIES),
+            f"families in {kind.SCHEME}: {options.rounds} random histories": functools.partial(families.check, kind, options.rounds),
             f"query of {kind.SCHEME}: types, open transactions, equal timestamps, offsets": on_bench(kind, query.STORIES),
             f"tied rows in {kind.SCHEME}: {options.rounds} random histories": functools.partial(ties.check, kind, options.rounds),
         }

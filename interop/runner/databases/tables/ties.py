@@ -35,8 +35,11 @@ CHANGES = (
 TREE = "primary key (id), foreign key (parent) references # (id)"
 SHIFTS = ("update # set $ = $ + 1 where $ >= {a}", "update # set $ = $ - 1 where $ <= {a}", "update # set $ = {a} + {b} - $ where $ in ({a}, {b})",
           "insert into # values ({a}, null, {a}, -{new}); delete from # where $ = {a} and n <> -{new}")
-# A row passes through the value of an unchanged row. For a key, the log does not show that.
-PASSING = "update # set place = {b}, n = -{new} where place = {a}; update # set place = {new} where n = -{new}"
+# A row passes through the value of an unchanged row.
+PASSING = "update # set $ = {b}, n = -{new} where $ = {a}; update # set $ = {new} where n = -{new}"
+# The log has the delete of a parent before the changes that take its children away.
+MERGE = ("merge into # t using (select id from # where {a} in (id, parent) order by id <> {a} offset 0) s on t.id = s.id "
+         "when matched and t.id = {a} then delete when matched then update set parent = {b}")
 LEDGER = "create table @.ledger (number serial primary key, id int, n int)"
 NOTE = "insert into @.ledger (id, n) values (old.id, old.n)"
 
@@ -47,7 +50,7 @@ def _postgres_trigger(action: str) -> tuple[str, ...]:
 
 
 def _shifts(column: str) -> tuple[str, ...]:
-    return tuple(shift.replace("$", column) for shift in SHIFTS)
+    return tuple(shift.replace("$", column) for shift in (*SHIFTS, PASSING))
 
 
 COMMON = [TiedTable("cascading", f"{TREE} on delete cascade on update cascade",
@@ -55,10 +58,11 @@ COMMON = [TiedTable("cascading", f"{TREE} on delete cascade on update cascade",
           TiedTable("orphaning", f"{TREE} on delete set null"), TiedTable("restricting", TREE)]
 OF_POSTGRES = [
     TiedTable("deferring", f"{TREE} deferrable", changes=("update # set id = {new} where id = {a}; update # set parent = {new} where parent = {a}",)),
+    TiedTable("merging", f"{TREE} on delete cascade", changes=(MERGE,)),
     TiedTable("following", f"{TREE} on delete set null on update cascade"),
     TiedTable("coded", "primary key (id), unique (place), foreign key (parent) references # (place) on delete cascade on update cascade",
               changes=("update # set place = {new} where place = {a}; update # set place = {a} where id = {b}",)),
-    TiedTable("places", "primary key (id), unique (place) deferrable", changes=(*_shifts("place"), PASSING)),
+    TiedTable("places", "primary key (id), unique (place) deferrable", changes=_shifts("place")),
     TiedTable("shifting", "primary key (id) deferrable", ("alter table # replica identity full",), _shifts("id")),
     TiedTable("pruning", "primary key (id)", _postgres_trigger("delete from # where parent = old.id")),
     TiedTable("noting", "primary key (id)", (LEDGER, *_postgres_trigger(NOTE)), ledger="ledger")]

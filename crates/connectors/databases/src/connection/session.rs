@@ -45,6 +45,8 @@ pub(crate) enum Violation {
     /// A unique index or an exclusion constraint has the values of the row already.
     Unique,
     ForeignKey,
+    /// The action of a foreign key would change rows that must stay as they are.
+    Cascade,
     /// The row that an update expects does not exist.
     MissingRow,
 }

@@ -1,15 +1,17 @@
 //! A change of a table with its values as literals, and the order in which the changes of a batch are applied.
 
+use super::children::{ChildTable, ReferentialAction};
 use super::event::{Event, Gaps, Operation};
 use super::literal::{Conversion, Literals};
-use super::settings::Mode;
+use super::settings::{KeyMode, Mode};
 use super::table::{Column, Shape};
 use super::ties::Tie;
-use crate::connection::{Dialect, Violation};
-use ottla_connector::Value;
+use super::unavailable::{departure, is_key_change};
+use crate::connection::Dialect;
 use ottla_connector::data::BadRecord;
 use ottla_connector::refusals::Effect;
-use std::collections::BTreeSet;
+use ottla_connector::{Record, Value};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Arc;
 
@@ -34,6 +36,12 @@ pub(super) struct Change {
     pub(super) offset: i64,
     /// The id of the source's transaction, if it is known.
     pub(super) transaction: Option<i64>,
+    /// Whether the source logs the changes that its cascades make.
+    pub(super) has_complete_log: bool,
+    /// Whether it is the delete or the create of a row that gets another key.
+    pub(super) is_key_change: bool,
+    /// Whether the record's key has a null, which equals itself in Kafka but not in SQL.
+    pub(super) has_null_key: bool,
     pub(super) action: Action,
     pub(super) shape: Arc<Shape>,
     /// The literals, separated by commas. An unavailable value is empty, and a delete has only the key.
@@ -61,6 +69,7 @@ impl Change {
         };
         let (mut sql, mut ends) = (String::with_capacity(16 * columns.len()), Vec::with_capacity(columns.len()));
         let lacking = without_value(options.mode, event.gaps);
+        let mut has_null_key = false;
         for column in columns {
             let field = &column.field;
             sql.push_str(if ends.is_empty() { "" } else { "," });
@@ -69,6 +78,7 @@ impl Change {
                 Value::Null if options.uses_defaults.unwrap_or(!field.schema.is_optional) => &field.schema.default,
                 value => value,
             };
+            has_null_key |= field.is_key && *value == Value::Null && options.key == KeyMode::RecordKey;
             let bad = |why: &dyn Display| BadRecord(format!("field {}: {why}", field.name));
             match lacking.filter(|_| is_marked || (!field.is_key && options.placeholder.is(value))) {
                 Some(Action::Write) => sql.push_str("DEFAULT"),
@@ -81,7 +91,19 @@ impl Change {
             }
             ends.push(sql.len());
         }
-        Ok(Change { offset, transaction: event.transaction, action, shape, literals: sql, ends, old: None, new: None })
+        Ok(Change {
+            offset,
+            transaction: event.transaction,
+            has_complete_log: event.has_complete_log,
+            is_key_change: is_key_change(event.record),
+            has_null_key,
+            action,
+            shape,
+            literals: sql,
+            ends,
+            old: None,
+            new: None,
+        })
     }
 
     /// Returns the literals of the key.
@@ -98,22 +120,41 @@ impl Change {
         if matches!(self.action, Action::Delete | Action::Truncate) { Effect::Delete } else { Effect::Write }
     }
 
-    /// Returns whether later changes can end a violation of this change, as they may have done in the source.
-    pub(super) fn may_pass_later(&self, violation: Option<Violation>) -> bool {
-        let ties = &self.shape.ties;
-        match violation {
-            Some(Violation::ForeignKey) => {
-                ties.has(Tie::SelfReference) || (ties.has(Tie::Deferrable) && self.transaction.is_some())
-            }
-            Some(Violation::Unique) => ties.has(Tie::DeferrableUnique),
-            Some(Violation::MissingRow) | None => false,
-        }
+    /// Returns the change, and the delete of the old key that it stands in for.
+    pub(super) fn with_old(&self) -> impl Iterator<Item = &Change> {
+        [self].into_iter().chain(self.old.as_deref())
     }
 
-    /// Returns whether this change leaves no value of an earlier write to the same row.
-    pub(super) fn replaces(&self, earlier: &Change) -> bool {
-        let has_same_columns = self.action == Action::Write && Arc::ptr_eq(&self.shape, &earlier.shape);
-        earlier.action != Action::Delete && (has_same_columns || self.action == Action::Delete)
+    /// Returns whether this delete must wait while rows of the child refer to its row.
+    /// The delete of a changed key never takes children with it, because the source still has them.
+    pub(super) fn spares(&self, child: &ChildTable) -> bool {
+        (self.has_complete_log && child.is_fed() && child.on_delete.changes_rows())
+            || (self.is_key_change && child.on_delete == ReferentialAction::Cascade)
+    }
+
+    /// Returns whether this is a delete that can take a row with it, which an earlier write has moved away.
+    pub(super) fn deletes_blindly(&self) -> bool {
+        let ties = &self.shape.ties;
+        self.action == Action::Delete
+            && (ties.has(Tie::DeleteTrigger) || (!self.has_complete_log && ties.needs_key_update()))
+    }
+
+    /// Returns whether an earlier change of the same row is needless after this change.
+    fn replaces(&self, earlier: &Change) -> bool {
+        let sets = |wanted: &Column| self.cells().any(|(it, literal)| it.name == wanted.name && literal.is_some());
+        match (earlier.action, self.action) {
+            // The source's cascade may be missing from its log.
+            (Action::Delete, Action::Delete | Action::Write) => {
+                earlier.has_complete_log || !earlier.shape.ties.needs_key_update()
+            }
+            (Action::Write | Action::Patch, Action::Delete) => true,
+            (Action::Write, Action::Write) | (Action::Patch, Action::Write | Action::Patch) => {
+                earlier.cells().all(|(column, literal)| literal.is_none() || sets(column))
+            }
+            (Action::Truncate | Action::Move | Action::Rekey, _)
+            | (_, Action::Truncate | Action::Move | Action::Rekey)
+            | (Action::Delete | Action::Write, Action::Patch) => false,
+        }
     }
 
     /// Returns the literals of the columns from an index on.
@@ -136,6 +177,7 @@ impl Change {
         let is_insert = self.action == Action::Write
             && (options.mode == Mode::Insert || (options.mode == Mode::Upsert && !has_deferrable_key));
         match self.action {
+            _ if self.has_null_key => 1,
             // The row of a move is counted before a later move takes it away.
             Action::Move | Action::Rekey => 1,
             // Patches are separate statements in any case.
@@ -162,6 +204,49 @@ impl Change {
         Arc::ptr_eq(&self.shape, &other.shape)
             || (self.shape.table == other.shape.table && key(&self.shape).eq(key(&other.shape)))
     }
+}
+
+/// Returns the offsets of the changes that a later change replaces.
+pub(super) fn replaced_offsets(changes: &[Change]) -> BTreeSet<i64> {
+    let mut replaced = BTreeSet::new();
+    let mut later = BTreeMap::<_, &Change>::new();
+    let mut truncated = BTreeSet::new();
+    for change in changes.iter().rev().flat_map(|it| {
+        [it.new.as_deref().unwrap_or(it)].into_iter().chain(it.old.as_deref().filter(|_| it.new.is_some()))
+    }) {
+        // A move needs the values of its old row.
+        if let Some(old) = &change.old {
+            later.remove(&old.row());
+        }
+        let is_replaced = later.get(&change.row()).is_some_and(|later| later.replaces(change));
+        if is_replaced || truncated.contains(change.row().0) {
+            replaced.insert(change.offset);
+        }
+        if change.deletes_blindly() {
+            later.clear();
+            truncated.clear();
+        }
+        if change.action == Action::Truncate {
+            truncated.insert(change.row().0);
+        } else if !is_replaced || change.deletes_blindly() {
+            later.insert(change.row(), change);
+        }
+    }
+    replaced
+}
+
+/// Joins the delete and the create of each changed key.
+pub(super) fn join_key_changes(records: &[(i64, Record)], changes: Vec<Change>) -> Vec<Change> {
+    let mut joined = Vec::with_capacity(changes.len());
+    for change in changes {
+        if change.action == Action::Move || (change.is_key_change && change.action == Action::Write) {
+            let at = records.partition_point(|(offset, _)| *offset < change.offset);
+            push_arrival(&mut joined, change, departure(&records[..at], &records[at].1));
+        } else {
+            joined.push(change);
+        }
+    }
+    joined
 }
 
 /// Adds the create of a changed key. It takes the place of the old key's delete, which begins at the offset `departure`.
@@ -212,9 +297,9 @@ impl<'a> ChangeGroups<'a> {
             }
             let is_reordered =
                 !ordered[start..].iter().map(|change| change.offset).eq(run.iter().map(|change| change.offset));
-            // A delete may be one half of a changed key.
-            let deletes =
-                !run[0].shape.ties.needs_key_update() && run.iter().any(|change| change.action == Action::Delete);
+            // A delete may be one half of a changed key, or spare the children that the table has got.
+            let needs_ties = |change: &Change| change.has_complete_log || !change.shape.ties.needs_key_update();
+            let deletes = run.iter().any(|change| change.effect() == Effect::Delete && needs_ties(change));
             if is_reordered || deletes {
                 untied.push(&*run[0].shape);
             }
@@ -227,7 +312,9 @@ impl<'a> ChangeGroups<'a> {
 fn groups<'a>(literals: Literals<'_>, ordered: Vec<&'a Change>) -> Vec<Vec<&'a Change>> {
     let (mut groups, mut keys) = (Vec::<Vec<&Change>>::new(), BTreeSet::new());
     for change in ordered {
-        let joins = |first: &Change| first.action == change.action && Arc::ptr_eq(&first.shape, &change.shape);
+        let joins = |first: &Change| {
+            first.action == change.action && !first.has_null_key && Arc::ptr_eq(&first.shape, &change.shape)
+        };
         // One statement may change a row only once.
         let needs_key = literals.options.mode != Mode::Insert && change.action == Action::Write;
         match groups.last_mut() {

@@ -13,7 +13,8 @@ use std::sync::{Arc, LazyLock};
 
 const COORDINATES: [&str; 3] = ["__connect_topic", "__connect_partition", "__connect_offset"];
 const ENVELOPE: &str = ".Envelope";
-const NO_SCHEMA: &str = "has no schema. Use a converter with schemas, such as Avro or JSON with schemas.enable=true";
+const CONNECTOR_HEADER: &str = "__debezium.context.connectorName";
+const NO_SCHEMA: &str = "is no plain JSON row and has no schema. Use a converter with schemas, such as Avro or JSON with schemas.enable=true";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Operation {
@@ -50,7 +51,9 @@ pub(super) struct Event<'a> {
     pub(super) gaps: Gaps,
     /// The id of the source's transaction. Only PostgreSQL's envelopes have it, and a snapshot's rows belong to none.
     pub(super) transaction: Option<i64>,
-    record: &'a Record,
+    /// Whether the source is PostgreSQL, whose log has the changes that cascades make.
+    pub(super) has_complete_log: bool,
+    pub(super) record: &'a Record,
     /// The table's name if it depends on more than the topic.
     table: Option<TableName>,
     key: Option<Cow<'a, Data>>,
@@ -148,7 +151,10 @@ impl<'a> Event<'a> {
             _ => Lineage::Plain,
         };
         let transaction = source.filter(|_| code != Some("r")).and_then(|source| field(source, "txId")?.1.as_i64());
-        Ok(Some(Event { operation, gaps: gaps(record, code, lineage), transaction, record, table, key, row, lineage }))
+        let header = record.headers.iter().find(|(name, _)| name == CONNECTOR_HEADER);
+        let has_complete_log = of_source("connector").or_else(|| header?.1.value.as_str()) == Some("postgresql");
+        let gaps = gaps(record, code, lineage);
+        Ok(Some(Event { operation, gaps, transaction, has_complete_log, record, table, key, row, lineage }))
     }
 
     pub(super) fn signature(&self) -> Signature {

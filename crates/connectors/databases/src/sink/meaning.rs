@@ -1,5 +1,6 @@
 //! What the logical types of Connect and Debezium mean, and the columns that are created for them.
 
+use super::schemaless::is_inferred;
 use crate::connection::Dialect;
 use crate::connection::calendar::{MICROSECOND, MILLISECOND, NANOSECOND};
 use ottla_connector::Schema;
@@ -142,7 +143,8 @@ pub(super) struct Abilities {
 impl ColumnTypes<'_> {
     pub(super) fn of(&self, schema: &Schema, meaning: Meaning) -> String {
         let is_mysql = self.dialect == Dialect::MySql;
-        if let Some(types) = meaning.column_types() {
+        let is_any_number = is_inferred(schema) && schema.kind == Type::Float64 && meaning == Meaning::Plain;
+        if let Some(types) = if is_any_number { Meaning::VariableDecimal } else { meaning }.column_types() {
             return types[usize::from(is_mysql)].to_owned();
         }
         match (meaning, schema.logical(), &schema.kind) {

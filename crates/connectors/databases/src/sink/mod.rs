@@ -1,13 +1,17 @@
 //! The table sink: records become rows of PostgreSQL, MySQL or MariaDB, exactly once.
 
 mod change;
+mod children;
 mod event;
 mod literal;
 mod meaning;
 mod name;
+mod null_key;
 mod offsets;
 mod patience;
+mod schemaless;
 mod settings;
+mod shared_keys;
 mod sieve;
 mod statements;
 mod table;
@@ -127,7 +131,7 @@ impl<O> TableSink<O> {
             self.claim(std::slice::from_ref(&place)).await?;
         }
         let claim = self.claims.lock().await.remove(&place).expect("the partition was claimed");
-        let next = claim.as_ref().and_then(|claim| claim.next);
+        let next = claim.as_ref().and_then(|claim| claim.stored.next);
         Ok((TableWriter::new(self.target.clone(), claim), next))
     }
 

@@ -54,11 +54,11 @@ impl TableName {
         self.0.iter().map(fill).collect::<Result<_, _>>().map(TableName)
     }
 
-    /// Returns the parts of a name in MySQL.
-    pub(super) fn database_and_table(&self) -> (Option<&str>, &str) {
-        let mut parts = self.0.iter().rev().map(String::as_str);
+    /// Returns MySQL's expressions for the name of the database and the name of the table.
+    pub(super) fn mysql_literals(&self) -> [String; 2] {
+        let mut parts = self.0.iter().rev().map(|part| Dialect::MySql.literal(part));
         let table = parts.next().unwrap_or_default();
-        (parts.next(), table)
+        [parts.next().unwrap_or_else(|| "DATABASE()".to_owned()), table]
     }
 
     pub(super) fn sql(&self, dialect: Dialect, options: &Options) -> String {

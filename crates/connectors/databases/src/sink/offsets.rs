@@ -4,18 +4,25 @@
 //! - The rows of a batch and its end offset are one transaction, and a new writer starts at the stored offset.
 //! - A new writer first puts a random token into the row. That waits for a running transaction of its predecessor.
 //! - Each transaction begins by updating the row where it has the writer's token. So a replaced writer commits nothing.
+//! - If records wait while later ones are applied, the offset stays at the first that waits. The same transaction stores
+//!   each range of applied offsets behind it in a further row, and a new writer skips those ranges.
 //!
 //! A negative token has the mark of its topic's id in its upper half. A new writer discards the offset behind the mark of
 //! another topic. The mark needs no column, because a user with all privileges on a table may still not alter it.
 
 use super::table::describe;
-use crate::connection::{Cause, Dialect, Failure, Session};
+use crate::connection::{Cause, Dialect, Failure, Session, hex};
+use md5::{Digest, Md5};
 use ottla_connector::{Done, IdentifiedPartition, TopicPartition, host};
+use ottla_host::CollectTree;
+use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// The tokens with one mark are so many neighbouring numbers.
 const TOKENS_PER_MARK: i64 = 1 << 32;
 /// The most partitions that one request claims.
 const CLAIMS_MAX: usize = 500;
+const COLUMNS: &str = "(connector, topic, kafka_partition, next_offset, writer)";
 
 /// The offsets of one connector.
 pub(super) struct Offsets {
@@ -31,7 +38,33 @@ pub(super) struct Claim {
     table: String,
     /// Matches the row while it has this writer's token.
     condition: String,
+    /// The connector's name in SQL.
+    connector: String,
+    partition: i32,
+    /// The row of a range has its start, a space and this digest as its topic. The topic's own name could be too long.
+    topic_digest: String,
+    pub(super) stored: StoredOffsets,
+}
+
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(super) struct StoredOffsets {
     pub(super) next: Option<i64>,
+    /// The ascending ranges behind `next` whose records are applied.
+    applied: Vec<Range<i64>>,
+}
+
+impl StoredOffsets {
+    pub(super) fn is_applied(&self, offset: i64) -> bool {
+        self.applied.get(self.applied.partition_point(|range| range.end <= offset)).is_some_and(|it| it.start <= offset)
+    }
+
+    /// Returns the offsets after all records below `end` are applied, except those that wait.
+    pub(super) fn advanced(&self, end: i64, waiting: &BTreeSet<i64>) -> StoredOffsets {
+        let borders = Vec::from_iter(waiting.range(..end).copied().chain([end]));
+        let between = borders.windows(2).map(|pair| pair[0] + 1..pair[1]);
+        let behind = self.applied.iter().map(|range| range.start.max(end)..range.end);
+        StoredOffsets { next: Some(borders[0]), applied: between.chain(behind).filter(|it| !it.is_empty()).collect() }
+    }
 }
 
 impl Offsets {
@@ -72,15 +105,44 @@ impl Offsets {
                 let condition = format!("{} AND writer = {token}", self.condition(Some(place)));
                 statements.push(self.fence(place, token, *topic_id));
                 statements.push(format!("SELECT {}, next_offset FROM {table} WHERE {condition}", claims.len()));
-                claims.push(Claim { dialect: self.dialect, table: table.clone(), condition, next: None });
+                claims.push(Claim {
+                    dialect: self.dialect,
+                    table: table.clone(),
+                    condition,
+                    connector: self.dialect.literal(&self.connector),
+                    partition: place.partition,
+                    topic_digest: hex(&Md5::digest(&place.topic)),
+                    stored: StoredOffsets::default(),
+                });
             }
             for [at, next] in session.texts(&statements.join("; ")).await? {
                 if let Some(claim) = at.parse().ok().and_then(|at: usize| claims.get_mut(at)) {
-                    claim.next = next.parse().ok();
+                    claim.stored.next = next.parse().ok();
                 }
             }
         }
+        self.read_ranges(session, &mut claims).await?;
         Ok(claims)
+    }
+
+    /// Deletes the ranges of a partition whose offset is discarded.
+    async fn read_ranges(&self, session: &mut Session, claims: &mut [Claim]) -> Result<(), Failure> {
+        let rows = format!("{} WHERE {} AND topic LIKE '% %'", self.table, self.condition(None));
+        let rows = session.texts(&format!("SELECT topic, kafka_partition, next_offset FROM {rows}")).await?;
+        for claim in claims {
+            let range = |[topic, partition, end]: &[String; 3]| {
+                let (start, digest) = topic.split_once(' ')?;
+                (digest == claim.topic_digest && partition.parse() == Ok(claim.partition))
+                    .then_some(start.parse().ok()?..end.parse().ok()?)
+            };
+            claim.stored.applied = rows.iter().filter_map(range).collect();
+            claim.stored.applied.sort_by_key(|range| range.start);
+            if claim.stored.next.is_none() && !claim.stored.applied.is_empty() {
+                session.texts::<1>(&claim.advance(&StoredOffsets::default())).await?;
+                claim.stored.applied.clear();
+            }
+        }
+        Ok(())
     }
 
     /// Returns the statement that puts a token into the row of a partition.
@@ -144,18 +206,64 @@ fn first_token(topic_id: [u8; 16]) -> i64 {
 
 impl Claim {
     /// Returns the statements that store the offset and lock its row. They return a row with 1 unless the writer is fenced.
-    pub(super) fn advance(&self, next: i64) -> String {
+    pub(super) fn advance(&self, to: &StoredOffsets) -> String {
+        let Claim { table, condition, connector, partition, topic_digest, .. } = self;
         let matched = match self.dialect {
             Dialect::Postgres => " RETURNING 1",
             Dialect::MySql => "; SELECT ROW_COUNT()",
         };
-        format!("UPDATE {} SET next_offset = {next} WHERE {}{matched}", self.table, self.condition)
+        let next = to.next.map_or("NULL".to_owned(), |next| next.to_string());
+        let mut statements = vec![format!("UPDATE {table} SET next_offset = {next} WHERE {condition}{matched}")];
+        let [old, new] =
+            [&self.stored, to].map(|it| it.applied.iter().map(|it| (it.start, it.end)).collect_tree::<BTreeSet<_>>());
+        let topics = Vec::from_iter(old.difference(&new).map(|(start, _)| format!("'{start} {topic_digest}'")));
+        statements.extend((!topics.is_empty()).then(|| {
+            format!(
+                "DELETE FROM {table} WHERE connector = {connector} AND kafka_partition = {partition} AND topic IN ({})",
+                topics.join(",")
+            )
+        }));
+        let row = |(start, end): &(i64, i64)| format!("({connector}, '{start} {topic_digest}', {partition}, {end}, 0)");
+        let rows = Vec::from_iter(new.difference(&old).map(row));
+        statements
+            .extend((!rows.is_empty()).then(|| format!("INSERT INTO {table} {COLUMNS} VALUES {}", rows.join(","))));
+        statements.join("; ")
+    }
+
+    /// Returns the statement that stores the [mark](super::children) of a table.
+    pub(super) fn mark(&self, full_name: &str) -> String {
+        let conflict = match self.dialect {
+            Dialect::Postgres => "CONFLICT DO NOTHING",
+            Dialect::MySql => "DUPLICATE KEY UPDATE writer = 0",
+        };
+        let name = self.dialect.literal(full_name);
+        format!("INSERT INTO {} {COLUMNS} VALUES ('', {name}, -1, NULL, 0) ON {conflict}", self.table)
+    }
+
+    /// Returns the query for the number of these tables that have a mark. Without a lock, MySQL would read an older snapshot.
+    pub(super) fn count_marks(&self, full_names: &[&str]) -> String {
+        let names = Vec::from_iter(full_names.iter().map(|name| self.dialect.literal(name))).join(",");
+        let lock = if self.dialect == Dialect::MySql { " LOCK IN SHARE MODE" } else { "" };
+        format!(
+            "SELECT count(*) FROM {} WHERE connector = '' AND kafka_partition = -1 AND topic IN ({names}){lock}",
+            self.table
+        )
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn next_writer_applies_only_the_records_that_have_waited() {
+        let pending =
+            |stored: &StoredOffsets| Vec::from_iter((stored.next.unwrap()..10).filter(|it| !stored.is_applied(*it)));
+        let first = StoredOffsets::default().advanced(9, &[2, 3, 6].into());
+        assert_eq!(pending(&first), [2, 3, 6, 9]);
+        assert_eq!(pending(&first.advanced(5, &[3].into())), [3, 6, 9]);
+        assert_eq!(first.advanced(10, &[].into()), StoredOffsets { next: Some(10), applied: Vec::new() });
+    }
 
     #[test]
     fn tokens_of_a_topic_are_negative_and_apart_from_those_of_others() {

@@ -1,19 +1,21 @@
-//! Decides how long a writer holds records back, because a batch can end in the middle of a source's statement.
+//! Decides how long a writer holds records back. A batch can end anywhere, and other partitions can lag.
 //!
 //! - The delete of a changed key waits for the create of the new key, so that both become one update.
-//! - A change that violates a constraint waits for the rest of its transaction, which may end the violation.
-//!
-//! No stored or returned offset lies behind a held record. Only a record of the current batch can become a dead letter.
-//! So a writer that rejects a held record announces the held offsets and fails, and its successor does not wait for them.
+//! - A transaction in which two rows may have one key waits for its end.
+//! - A change that violates a constraint waits for the records that end the violation, and is rejected after a while.
+//! - A change whose cascade would reach rows that have records of their own waits without a limit. It is no bad record.
 
-use super::change::Change;
+use super::change::{Action, Change};
 use super::event::is_named_by_debezium;
-use ottla_connector::{Batch, Record, Wait, begin_wait};
-use ottla_host::Monotonic;
-use std::ops::Range;
+use super::shared_keys::may_share_key;
+use super::transaction::{BlockedChange, Rejection};
+use super::unavailable::departure_length;
+use ottla_connector::{Record, Wait, begin_wait};
+use ottla_host::{CollectTree, Monotonic};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A delete waits for so many empty batches, a second each. Then the create of the new key is in another partition.
+/// The rest of a transaction is awaited for so many empty batches, a second each.
 const QUIET_PUTS_MAX: u8 = 3;
 /// A stalled broker also causes empty batches. So a delete that could cascade waits for more of them.
 const CASCADE_PUTS_MAX: u8 = 30;
@@ -21,95 +23,103 @@ const CASCADE_PUTS_MAX: u8 = 30;
 const SHORT_WAIT: Duration = Duration::from_secs(3);
 const LONG_WAIT: Duration = Duration::from_secs(30);
 const HELD_BYTES_MAX: usize = 32 << 20;
-/// Held records are tried again after this time, or when their number has doubled.
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-const ANNOUNCEMENT: &str = "table sink rejects in ";
+/// More held records than these are tried again after the interval, or when their number has doubled.
+const FEW_RECORDS: usize = 32;
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct WriterPatience {
     /// The empty batches since the last record.
     quiet_puts: u8,
-    /// Whether `errors.tolerance` is `all`. An empty batch does not show that.
-    pub(super) may_reject: bool,
-    /// The offsets that an earlier writer has held in vain, from the first that it has rejected.
-    abandoned: Range<i64>,
-    violation: Option<HeldViolation>,
+    last_offset: Option<i64>,
+    /// When the writer has met its first cascade into a table without a mark.
+    first_cascade: Option<Monotonic>,
+    /// The time of the last attempt, and the number of records that it has left.
+    attempt: Option<(Monotonic, usize)>,
+    /// Since when each change is blocked, by its offset.
+    blocked: BTreeMap<i64, Monotonic>,
+    /// Shows the wait for this offset in the task's status.
+    shown: Option<(i64, Wait)>,
 }
 
-struct HeldViolation {
-    /// The offset of the first held record, and since when it is the first.
-    first: i64,
-    since: Monotonic,
-    /// The time of the last attempt, and the number of records that it has left.
-    tried_at: Monotonic,
-    tried: usize,
-    /// Shows the wait in the task's status once it is long.
-    shown: Option<Wait>,
+/// Returns whether a writer takes no further records. A delete and its tombstone always get their create.
+pub(super) fn is_full(held: &[(i64, Record)]) -> bool {
+    let bytes = held.iter().map(|(_, record)| record.key.value.size() + record.value.value.size());
+    held.len() > 2 && bytes.sum::<usize>() > HELD_BYTES_MAX
 }
 
 impl WriterPatience {
-    pub(super) fn note_batch(&mut self, batch: &Batch) {
-        self.quiet_puts = if batch.records.is_empty() { self.quiet_puts.saturating_add(1) } else { 0 };
-        self.may_reject |= batch.may_reject;
-        let offsets = batch.announced().and_then(|text| text.strip_prefix(ANNOUNCEMENT)?.split_once(".."));
-        let range = offsets.and_then(|(start, end)| Some(start.parse().ok()?..end.parse().ok()?));
-        self.abandoned = range.unwrap_or_default();
+    pub(super) fn note_batch(&mut self, records: &[(i64, Record)]) {
+        self.quiet_puts = if records.is_empty() { self.quiet_puts.saturating_add(1) } else { 0 };
+        self.last_offset = records.last().map(|(offset, _)| *offset).or(self.last_offset);
     }
 
-    /// Returns whether the deletes of a changed key wait for the create of the new key.
-    pub(super) fn awaits_arrival(&self, deletes: &[Change]) -> bool {
-        let is_abandoned = |delete: &Change| delete.offset == self.abandoned.start && !self.abandoned.is_empty();
-        let may_cascade = deletes.iter().any(|delete| delete.shape.ties.may_cascade());
-        let puts_max = if may_cascade { CASCADE_PUTS_MAX } else { QUIET_PUTS_MAX };
-        self.quiet_puts < puts_max && !deletes.iter().any(is_abandoned)
+    /// Makes the next attempt due.
+    pub(super) fn forget_attempt(&mut self) {
+        self.attempt = None;
     }
 
     /// Returns whether so many records are worth an attempt. An attempt for each small batch would take quadratic time.
     pub(super) fn is_due(&self, now: Monotonic, count: usize) -> bool {
-        self.violation
-            .as_ref()
-            .is_none_or(|held| self.quiet_puts > 0 || count >= 2 * held.tried || now - held.tried_at >= RETRY_INTERVAL)
+        self.attempt.is_none_or(|(at, left)| {
+            left <= FEW_RECORDS || self.quiet_puts > 0 || count >= 2 * left || now - at >= RETRY_INTERVAL
+        })
     }
 
-    /// Returns whether these records, of which the first violates a constraint, may wait for later ones.
-    pub(super) fn may_hold(&self, now: Monotonic, records: &[&(i64, Record)]) -> bool {
-        let Some((first, record)) = records.first() else { return false };
-        let wait_max = match (is_named_by_debezium(record), self.may_reject) {
-            (true, _) => LONG_WAIT,
-            (false, false) => SHORT_WAIT,
-            // Skipping a held record restarts the task. Restarts in quick succession would back off for minutes.
-            (false, true) => return false,
-        };
-        let is_overdue =
-            self.violation.as_ref().is_some_and(|held| held.first >= *first && now - held.since >= wait_max);
-        let bytes: usize = records.iter().map(|(_, record)| record.key.value.size() + record.value.value.size()).sum();
-        *first >= self.abandoned.end && !is_overdue && bytes <= HELD_BYTES_MAX
+    /// Returns the offset from which changes wait for later records of the partition.
+    pub(super) fn unfinished_start(&self, records: &[(i64, Record)], changes: &[Change]) -> Option<i64> {
+        // Later records are applied already, so they have not continued these changes.
+        let last = changes.last().filter(|_| records.last().map(|(offset, _)| *offset) == self.last_offset)?;
+        let puts_max = if last.shape.ties.may_cascade() { CASCADE_PUTS_MAX } else { QUIET_PUTS_MAX };
+        let departure = records.get(records.len() - departure_length(records)).filter(|_| self.quiet_puts < puts_max);
+        let transaction = changes.chunk_by(|one, other| one.transaction == other.transaction).next_back()?;
+        if self.quiet_puts < QUIET_PUTS_MAX && transaction.iter().any(may_share_key) {
+            if !is_full(records) {
+                return Some(transaction[0].offset);
+            }
+            tracing::warn!(
+                table = last.shape.table,
+                "a transaction exceeds 32 MiB; if two rows had one deferrable key meanwhile, the table can lack one of \
+                 them until a snapshot copies it"
+            );
+        }
+        departure.map(|(offset, _)| *offset)
     }
 
-    /// Notes the records that an attempt has left because of a violation.
-    pub(super) fn hold(&mut self, now: Monotonic, records: &[&(i64, Record)]) {
-        let earlier = self.violation.take();
-        self.violation = records.first().map(|&&(first, _)| {
-            let earlier = earlier.filter(|held| held.first == first);
-            let since = earlier.as_ref().map_or(now, |held| held.since);
-            let show = || {
-                begin_wait(&format!(
-                    "offset {first} of {} violates a constraint, and waits up to {LONG_WAIT:?} for the rest of its transaction",
-                    records[0].1.topic
-                ))
-            };
-            let shown = earlier.and_then(|held| held.shown).or_else(|| (now - since >= SHORT_WAIT).then(show));
-            HeldViolation { first, since, tried_at: now, tried: records.len(), shown }
+    /// Returns the offset of a cascade that waits for marks. The writer of a child table may be about to set its first.
+    pub(super) fn doubtful_start(&mut self, now: Monotonic, changes: &[Change]) -> Option<i64> {
+        let first = changes.iter().find(|change| {
+            matches!(change.action, Action::Delete | Action::Truncate)
+                && change.has_complete_log
+                && change.shape.family.reaches_unfed_rows()
+        })?;
+        (now - *self.first_cascade.get_or_insert(now) < SHORT_WAIT).then_some(first.offset)
+    }
+
+    /// Notes what an attempt has left. Returns the rejections of the changes that have waited long enough.
+    pub(super) fn note_attempt(
+        &mut self,
+        now: Monotonic,
+        held: &[(i64, Record)],
+        mut blocked: Vec<BlockedChange>,
+    ) -> Vec<Rejection> {
+        self.attempt = Some((now, held.len()));
+        blocked.sort_by_key(|change| change.rejection.offset);
+        // The violations behind a cascade that waits may be its consequences, so their time has not begun.
+        blocked.truncate(blocked.iter().position(|change| change.would_cascade).map_or(blocked.len(), |at| at + 1));
+        let since = |offset: i64| (offset, self.blocked.get(&offset).copied().unwrap_or(now));
+        self.blocked = blocked.iter().map(|change| since(change.rejection.offset)).collect_tree();
+        let record = |offset: i64| &held[held.partition_point(|(earlier, _)| *earlier < offset)].1;
+        let long = blocked.first().map(|it| &it.rejection).filter(|it| now - self.blocked[&it.offset] >= SHORT_WAIT);
+        let shown = self.shown.take();
+        self.shown = long.map(|Rejection { offset, why, .. }| {
+            shown.filter(|(shown, _)| shown == offset).unwrap_or_else(|| {
+                let topic = &record(*offset).topic;
+                (*offset, begin_wait(&format!("offset {offset} of {topic} waits for other records: {why}")))
+            })
         });
-    }
-
-    /// Returns the end of the offsets that an earlier writer has held in vain, if they include this one.
-    pub(super) fn abandoned_end(&self, offset: i64) -> Option<i64> {
-        self.abandoned.contains(&offset).then_some(self.abandoned.end)
-    }
-
-    /// Returns the announcement for held offsets of which the first is rejected.
-    pub(super) fn abandon(&self, offsets: Range<i64>) -> String {
-        format!("{ANNOUNCEMENT}{}..{}", offsets.start, offsets.end.max(self.abandoned.end))
+        let violations = blocked.into_iter().filter(|change| !change.would_cascade).map(|change| change.rejection);
+        let wait_max = |offset| if is_named_by_debezium(record(offset)) { LONG_WAIT } else { SHORT_WAIT };
+        violations.filter(|it| now - self.blocked[&it.offset] >= wait_max(it.offset)).collect()
     }
 }

@@ -2,32 +2,42 @@
 //!
 //! - The savepoint for a part is set by the request before it. PostgreSQL refuses a request with a foreign character
 //!   before its first statement, so a savepoint in the same request would not exist.
-//! - A source checks a foreign key at the end of a statement or a transaction, and a snapshot has the order of its keys.
-//!   So a row can precede its parent. Such a change is postponed, but never behind a change that depends on it.
+//! - A change can come before the changes that make it valid: a source checks a foreign key at the end of a statement,
+//!   a snapshot has the order of its keys, and other partitions lag. Such a change is postponed, but never behind a
+//!   change that depends on it. It is dropped if a later change of its row replaces it.
 
-use super::change::{Action, Change};
+use super::change::{Action, Change, replaced_offsets};
 use super::literal::Literals;
 use super::settings::Mode;
-use super::statements::Script;
-use super::transaction::{Prospect, Rejection, Setback, apply};
+use super::statements::{KeyUpdate, Script};
+use super::ties::Tie;
+use super::transaction::{BlockedChange, Leftovers, Rejection, Setback, apply};
 use crate::connection::{Cause, Dialect, Failure, Session, Violation};
 use ottla_connector::refusals::Refusals;
-use std::collections::BTreeMap;
+use ottla_host::CollectTree;
+use std::collections::BTreeSet;
 
 /// The search stops at so many bad rows, so that a call stays short. The next call finds the others.
 const REJECTED_MAX: usize = 100;
 const POSTPONED_MAX: usize = 1000;
 const OTHER_KEY: &str = "a row with another key has the same values in a unique index";
+const NULL_KEY: &str =
+    ". The key has a null, which needs a unique index on nullable columns in place of the primary key";
 
 pub(super) struct RowSieve<'a> {
     session: &'a mut Session,
     literals: Literals<'a>,
     refusals: &'a mut Refusals,
     changes: &'a [Change],
+    replaced: BTreeSet<i64>,
     /// Whether the last part has failed, so that the next request must undo it.
     has_failed: bool,
-    /// The changes that a foreign key has refused, by table and key. All are of one transaction of the source.
-    postponed: BTreeMap<(&'a str, &'a str), (&'a Change, Failure)>,
+    /// The changes that other rows block, in their order.
+    postponed: Vec<(&'a Change, Failure)>,
+    /// The tables and keys of the postponed changes.
+    blocked_rows: BTreeSet<(&'a str, &'a str)>,
+    /// So many postponed changes have had a second attempt.
+    retried: usize,
     rejected: Vec<Rejection>,
 }
 
@@ -38,50 +48,85 @@ impl<'a> RowSieve<'a> {
         refusals: &'a mut Refusals,
         changes: &'a [Change],
     ) -> RowSieve<'a> {
-        let postponed = BTreeMap::new();
-        RowSieve { session, literals, refusals, changes, has_failed: false, postponed, rejected: Vec::new() }
+        RowSieve {
+            session,
+            literals,
+            refusals,
+            changes,
+            replaced: if literals.options.mode == Mode::Insert { BTreeSet::new() } else { replaced_offsets(changes) },
+            has_failed: false,
+            postponed: Vec::new(),
+            blocked_rows: BTreeSet::new(),
+            retried: 0,
+            rejected: Vec::new(),
+        }
     }
 
     /// Applies the changes in the open transaction, and halves each part that fails. A change is bad only if it fails alone.
-    pub(super) async fn sift(mut self) -> Result<(), Setback> {
+    pub(super) async fn sift(mut self) -> Result<Leftovers, Setback> {
         self.session.execute("SAVEPOINT part").await?;
         let mut parts = vec![self.changes];
         while let Some(part) = parts.pop().filter(|_| self.rejected.len() < REJECTED_MAX) {
-            match self.first_dependent(part) {
-                Some(0) => {
-                    self.settle_before(&part[0]).await?;
+            match self.first_retry(part) {
+                Some(0) if self.retried < self.postponed.len() => {
+                    self.settle(self.retried).await?;
                     parts.push(part);
+                }
+                Some(0) => {
+                    self.settle(0).await?;
+                    parts.push(part);
+                    if self.first_retry(&part[..1]).is_some() {
+                        return self.finish(&parts).await;
+                    }
                 }
                 Some(at) => parts.extend([&part[at..], &part[..at]]),
                 None => match (self.attempt(part).await?, part) {
                     (None, _) => {}
-                    (Some(failure), [change]) if change.action == Action::Rekey => {
-                        parts.extend(
-                            self.replace_rekey(change, &failure).await?.into_iter().rev().map(std::slice::from_ref),
-                        );
+                    (Some(failure), [change]) => {
+                        let others = self.handle_refusal(change, failure).await?;
+                        parts.extend(others.into_iter().rev().map(std::slice::from_ref));
                     }
-                    (Some(failure), [change]) => self.handle_refusal(change, failure),
                     (Some(_), _) => parts.extend([&part[middle(part)..], &part[..middle(part)]]),
                 },
             }
         }
-        self.settle().await?;
+        if self.rejected.is_empty() {
+            self.settle(0).await?;
+        }
+        self.finish(&[]).await
+    }
+
+    async fn finish(self, untried: &[&[Change]]) -> Result<Leftovers, Setback> {
         if !self.rejected.is_empty() {
             return Err(Setback::Rejected(self.rejected));
         }
         if self.has_failed {
             self.session.execute("ROLLBACK TO SAVEPOINT part").await?;
         }
-        Ok(())
+        let waiting = self.postponed.iter().map(|(change, _)| *change).chain(untried.iter().copied().flatten());
+        let blocked = self.postponed.iter().map(|(change, failure)| BlockedChange {
+            rejection: rejection(change, failure),
+            would_cascade: failure.violation == Some(Violation::Cascade),
+        });
+        Ok(Leftovers {
+            offsets: waiting.flat_map(Change::with_old).map(|change| change.offset).collect_tree(),
+            blocked: blocked.collect(),
+        })
     }
 
     /// Returns the failure if the database refuses a row of the part.
     async fn attempt(&mut self, part: &[Change]) -> Result<Option<Failure>, Setback> {
         let mut script = self.script();
         script.add_changes(part);
-        let failure = self.run(script).await?;
-        if failure.is_none() {
-            part.iter().for_each(|change| self.refusals.note_accepted(change.offset, change.effect()));
+        let mut failure = self.run(script).await?;
+        match &mut failure {
+            None => part.iter().for_each(|change| self.refusals.note_accepted(change.offset, change.effect())),
+            // MySQL reports a collision with another key as the overflow of the sum with `~0` that guards its upserts.
+            Some(failure) if ["in '~0 +", "in '(~(0) +"].iter().any(|sum| failure.message.contains(sum)) => {
+                failure.violation = Some(Violation::Unique);
+                OTHER_KEY.clone_into(&mut failure.message);
+            }
+            Some(_) => {}
         }
         Ok(failure)
     }
@@ -98,79 +143,110 @@ impl<'a> RowSieve<'a> {
         if self.literals.dialect == Dialect::Postgres {
             script.push("SET CONSTRAINTS ALL IMMEDIATE".to_owned());
         }
-        script.push("RELEASE SAVEPOINT part; SAVEPOINT part".to_owned());
+        script.push_after_checks("RELEASE SAVEPOINT part; SAVEPOINT part".to_owned());
         let result = apply(self.session, &script).await;
         self.has_failed = result.is_err();
         match result {
             Ok(()) => Ok(None),
             Err(Setback::Failed(failure)) if failure.cause == Cause::Row => Ok(Some(failure)),
-            Err(setback @ (Setback::Failed(_) | Setback::Fenced)) => Err(setback),
+            Err(setback @ (Setback::Failed(_) | Setback::Fenced | Setback::Outdated)) => Err(setback),
             Err(Setback::Rejected(moves)) => Err(Setback::Rejected(self.rejected.drain(..).chain(moves).collect())),
         }
     }
 
-    /// Returns the changes that take the place of a refused rekey.
-    async fn replace_rekey(&mut self, rekey: &'a Change, failure: &Failure) -> Result<Vec<&'a Change>, Setback> {
-        let (old, new) = (rekey.old.as_deref(), rekey.new.as_deref());
-        if failure.violation == Some(Violation::MissingRow) {
-            return Ok(Vec::from_iter(new));
+    /// Returns the changes that take the place of a refused change.
+    async fn handle_refusal(&mut self, change: &'a Change, failure: Failure) -> Result<Vec<&'a Change>, Setback> {
+        if let (Some(old), Some(new)) = (change.old.as_deref(), change.new.as_deref())
+            && let Some(others) = self.replace_rekey(change, [old, new], &failure).await?
+        {
+            return Ok(others);
         }
-        // The row may name a parent whose key the same statement has changed.
-        if failure.violation == Some(Violation::ForeignKey) && rekey.may_pass_later(failure.violation) {
-            let mut script = self.script();
-            script.add_key_alone(rekey);
-            if self.run(script).await?.is_none() {
-                return Ok(Vec::from_iter(new));
+        let may_pass_later = match failure.violation {
+            Some(Violation::ForeignKey | Violation::Cascade) => true,
+            Some(Violation::Unique) => {
+                change.shape.ties.has(Tie::DeferrableUnique)
+                    || (change.has_complete_log && self.literals.options.mode != Mode::Insert)
             }
+            Some(Violation::MissingRow) | None => false,
+        };
+        if !may_pass_later {
+            let rejection = rejection(change, &failure);
+            rejection.note(self.refusals);
+            self.rejected.push(rejection);
+        } else if change.action != Action::Truncate || !self.truncate_unwritten(change).await? {
+            self.blocked_rows.extend(change.with_old().map(Change::row));
+            self.postponed.push((change, failure));
         }
-        if rekey.shape.ties.may_cascade() {
-            self.reject(rekey, failure);
-            return Ok(Vec::new());
-        }
-        Ok(old.into_iter().chain(new).collect())
+        Ok(Vec::new())
     }
 
-    fn handle_refusal(&mut self, change: &'a Change, failure: Failure) {
-        let may_pass = failure.violation == Some(Violation::ForeignKey) && change.may_pass_later(failure.violation);
-        match change.action {
-            Action::Write | Action::Patch | Action::Delete if may_pass && self.postponed.len() < POSTPONED_MAX => {
-                self.postponed.insert(change.row(), (change, failure));
+    /// Returns the changes that take the place of a refused rekey, or None if it cannot be divided.
+    async fn replace_rekey(
+        &mut self,
+        rekey: &'a Change,
+        [old, new]: [&'a Change; 2],
+        failure: &Failure,
+    ) -> Result<Option<Vec<&'a Change>>, Setback> {
+        match failure.violation {
+            Some(Violation::MissingRow) => return Ok(Some(vec![new])),
+            // The row may name a parent that comes later.
+            Some(Violation::ForeignKey) if self.update_key(rekey, KeyUpdate::KeyAlone).await? => {
+                return Ok(Some(vec![new]));
             }
-            Action::Write | Action::Patch | Action::Delete | Action::Rekey | Action::Move | Action::Truncate => {
-                self.reject(change, &failure);
+            // The children get the new key from their own records, and the old row waits for that.
+            Some(Violation::Cascade) => {
+                let Some(refusal) = self.attempt(std::slice::from_ref(new)).await? else { return Ok(Some(vec![old])) };
+                // A second unique index allows only one of the two rows, so the children have to follow by the cascade.
+                if refusal.violation == Some(Violation::Unique)
+                    && !self.replaced.contains(&old.offset)
+                    && self.update_key(rekey, KeyUpdate::Cascading).await?
+                {
+                    return Ok(Some(Vec::new()));
+                }
             }
+            Some(Violation::ForeignKey | Violation::Unique) | None => {}
         }
+        Ok((!rekey.shape.ties.hides_cascades()).then(|| vec![old, new]))
     }
 
-    /// Returns the index of the first change that must not overtake the postponed ones.
-    /// A delete could cascade to a row that a postponed write takes away from it.
-    fn first_dependent(&self, part: &[Change]) -> Option<usize> {
-        let (first, _) = self.postponed.values().next()?;
-        let has_write = self.postponed.values().any(|(change, _)| change.action != Action::Delete);
+    async fn update_key(&mut self, rekey: &'a Change, update: KeyUpdate) -> Result<bool, Setback> {
+        let mut script = self.script();
+        script.add_rekey(rekey, update);
+        Ok(self.run(script).await?.is_none())
+    }
+
+    /// Leaves the rows that later changes write again, because children of another partition may refer to them already.
+    async fn truncate_unwritten(&mut self, truncate: &'a Change) -> Result<bool, Setback> {
+        let later = self.changes.iter().filter(|it| it.offset > truncate.offset && it.row().0 == truncate.row().0);
+        let written = Vec::from_iter(later.filter(|it| it.action == Action::Write && !it.has_null_key));
+        if written.is_empty() || !truncate.has_complete_log || self.literals.options.mode != Mode::Upsert {
+            return Ok(false);
+        }
+        let mut script = self.script();
+        script.add_truncate(truncate, &written);
+        Ok(self.run(script).await?.is_none())
+    }
+
+    /// Returns the index of the first change before which postponed changes get another attempt.
+    /// The newest get it at the end of their statement. The others get it before a change that must not overtake them.
+    fn first_retry(&self, part: &[Change]) -> Option<usize> {
+        let (last, _) = self.postponed.last()?;
+        if self.postponed.len() >= POSTPONED_MAX || last.action == Action::Truncate {
+            return Some(0);
+        }
+        let is_new = self.retried < self.postponed.len();
+        let has_write = self.postponed.iter().any(|(change, _)| change.action != Action::Delete);
         part.iter().position(|change| {
-            let has_row =
-                [change].into_iter().chain(change.old.as_deref()).any(|it| self.postponed.contains_key(&it.row()));
-            has_row
-                || change.transaction != first.transaction
+            (is_new && (change.action, change.transaction) != (last.action, last.transaction))
+                || change.with_old().any(|it| it.shape.keys > 0 && self.blocked_rows.contains(&it.row()))
                 || change.action == Action::Truncate
-                || (change.action == Action::Delete && has_write)
+                || (has_write && change.deletes_blindly())
         })
     }
 
-    /// A postponed write is dropped if the next change of its row replaces all its values.
-    async fn settle_before(&mut self, next: &'a Change) -> Result<(), Setback> {
-        let is_replaced = self.postponed.get(&next.row()).is_some_and(|(earlier, _)| next.replaces(earlier));
-        if is_replaced && self.literals.options.mode != Mode::Insert {
-            self.postponed.remove(&next.row());
-            return Ok(());
-        }
-        self.settle().await
-    }
-
-    /// Applies the postponed changes as long as any succeeds, and rejects the others.
-    async fn settle(&mut self) -> Result<(), Setback> {
-        let mut left = Vec::from_iter(std::mem::take(&mut self.postponed).into_values());
-        left.sort_by_key(|(change, _)| change.offset);
+    /// Applies the postponed changes from an index on, as long as any succeeds. Drops those that a later change replaces.
+    async fn settle(&mut self, start: usize) -> Result<(), Setback> {
+        let mut left = self.postponed.split_off(start);
         let mut count = usize::MAX;
         while left.len() < count {
             count = left.len();
@@ -179,24 +255,13 @@ impl<'a> RowSieve<'a> {
                 left.extend(self.attempt(std::slice::from_ref(change)).await?.map(|failure| (change, failure)));
             }
         }
-        left.iter().for_each(|(change, failure)| self.reject(change, failure));
+        left.retain(|(change, _)| change.old.is_some() || !self.replaced.contains(&change.offset));
+        left.sort_by_key(|(change, _)| change.offset);
+        self.postponed.extend(left);
+        self.retried = self.postponed.len();
+        let rows = self.postponed.iter().flat_map(|&(change, _)| change.with_old().map(Change::row));
+        self.blocked_rows = rows.collect_tree();
         Ok(())
-    }
-
-    fn reject(&mut self, change: &Change, failure: &Failure) {
-        let is_last_transaction = self.changes.last().is_some_and(|last| last.transaction == change.transaction);
-        let prospect = match (change.may_pass_later(failure.violation), is_last_transaction) {
-            (false, _) => Prospect::Final,
-            (true, false) => Prospect::WithItsTransaction,
-            (true, true) => Prospect::WithLaterRecords,
-        };
-        let refused = (failure.violation != Some(Violation::Unique)).then(|| change.effect());
-        let rejection = Rejection { offset: change.offset, why: reason(change, failure), prospect, refused };
-        // The writer notes the other rejections once they are final.
-        if prospect == Prospect::Final {
-            rejection.note(self.refusals);
-        }
-        self.rejected.push(rejection);
     }
 }
 
@@ -206,9 +271,11 @@ fn middle(part: &[Change]) -> usize {
     borders.min_by_key(|at| at.abs_diff(part.len() / 2)).unwrap_or(part.len() / 2)
 }
 
-/// MySQL reports a collision with another key as the overflow of the sum with `~0` that guards its upserts.
-fn reason(change: &Change, failure: &Failure) -> String {
-    let is_guard =
-        change.shape.guard().is_some() && ["in '~0 +", "in '(~(0) +"].iter().any(|sum| failure.message.contains(sum));
-    format!("table {}: {}", change.shape.table, if is_guard { OTHER_KEY } else { &failure.message })
+fn rejection(change: &Change, failure: &Failure) -> Rejection {
+    let remedy = if change.has_null_key && failure.violation.is_none() { NULL_KEY } else { "" };
+    Rejection {
+        offset: change.offset,
+        why: format!("table {}: {}{remedy}", change.shape.table, failure.message),
+        refused: (failure.violation != Some(Violation::Unique)).then(|| change.effect()),
+    }
 }

@@ -1,6 +1,7 @@
 //! The SQL for changes.
 
 use super::change::{Action, Change, ChangeGroups};
+use super::children::ChildTable;
 use super::literal::Literals;
 use super::settings::{Mode, Options};
 use super::table::{Access, Column, Shape};
@@ -23,8 +24,23 @@ pub(super) struct SqlRequest<'a> {
 pub(super) enum ResultCheck<'a> {
     /// The count of the rows that patches or a move have met, or that a rekey finds. Such a change cannot create its row.
     Rows { expected: usize, first: &'a Change },
-    /// The version of the ties of a table whose statements rely on their absence.
-    Ties { table: &'a str, version: &'a str },
+    /// The version of the ties or marks that the statements rely on.
+    Version(&'a str),
+    /// The count of rows that the query has locked.
+    Lock,
+    /// The count of rows in this table that the next statement would cascade to.
+    NoChildren { child: &'a str },
+}
+
+/// How a row gets its new key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum KeyUpdate {
+    /// It gets all values, unless that cascades to rows that can follow by their own records.
+    Guarded,
+    /// Like `Guarded`, but the other values stay.
+    KeyAlone,
+    /// It gets all values, and its children follow.
+    Cascading,
 }
 
 /// Statements in as few requests as their size allows.
@@ -32,7 +48,7 @@ pub(super) struct Script<'a> {
     options: &'a Options,
     dialect: Dialect,
     pub(super) requests: Vec<SqlRequest<'a>>,
-    /// The versions of ties that the statements check.
+    /// The queries for versions that the statements check, with their results.
     checked: BTreeSet<(&'a str, &'a str)>,
 }
 
@@ -60,31 +76,89 @@ impl<'a> Script<'a> {
             }
         }
         // The statements have locked their tables by now, so no tie can be added between this check and the commit.
-        for Shape { table, ties, .. } in untied {
-            if let Some(TiesVersion { query, result }) = &ties.version
-                && self.checked.insert((table, result))
-            {
-                self.query(query.clone(), ResultCheck::Ties { table, version: result });
+        for Shape { ties, .. } in untied {
+            ties.version.iter().for_each(|TiesVersion { query, result }| self.check_version(query, result));
+        }
+        // A child table gets its mark before its first row, so this check follows each cascade that has met such a row.
+        for change in changes.iter().flat_map(Change::with_old).filter(|it| it.has_complete_log) {
+            if matches!(change.action, Action::Delete | Action::Truncate) {
+                change.shape.family.new_marks_query.iter().for_each(|query| self.check_version(query, "0"));
             }
         }
     }
 
-    /// Adds the statements that give a row its new key, and leave its other values.
-    pub(super) fn add_key_alone(&mut self, rekey: &Change) {
-        self.rekey(rekey, rekey.shape.keys);
+    fn check_version(&mut self, query: &'a str, result: &'a str) {
+        if self.checked.insert((query, result)) {
+            self.query(query.to_owned(), ResultCheck::Version(result));
+        }
+    }
+
+    /// Adds the statements that delete all rows but those with the keys of these changes.
+    pub(super) fn add_truncate(&mut self, truncate: &'a Change, kept: &[&Change]) {
+        let Shape { table, family, .. } = &*truncate.shape;
+        let dialect = self.dialect;
+        let others = |alias: &str| {
+            if kept.is_empty() { "TRUE".to_owned() } else { format!("NOT {}", has_keys(dialect, alias, kept)) }
+        };
+        for child in family.children.iter().filter(|it| truncate.spares(it) && it.full_name != family.full_name) {
+            self.spare(&truncate.shape, child, &others);
+        }
+        // MySQL's TRUNCATE would commit the transaction.
+        self.push(format!("DELETE FROM {table} WHERE {}", others(table)));
+    }
+
+    /// Adds the checks that these deletes reach no row that they spare.
+    fn spare_children(&mut self, deletes: &[&'a Change]) {
+        let shape: &'a Shape = &deletes[0].shape;
+        let dialect = self.dialect;
+        for child in &shape.family.children {
+            let sparing = Vec::from_iter(deletes.iter().copied().filter(|delete| delete.spares(child)));
+            if !sparing.is_empty() {
+                self.spare(shape, child, &|alias| has_keys(dialect, alias, &sparing));
+            }
+        }
+    }
+
+    /// Adds the check that no row of the child refers to the parents that meet a condition, unless it is one of them.
+    /// The lock keeps other writers from adding such a row before the next statement.
+    fn spare(&mut self, shape: &Shape, child: &'a ChildTable, condition: &dyn Fn(&str) -> String) {
+        let table = &shape.table;
+        let parents = condition("t");
+        self.query(
+            format!("SELECT count(*) FROM (SELECT 1 FROM {table} t WHERE {parents} FOR UPDATE) l"),
+            ResultCheck::Lock,
+        );
+        let is_own = child.full_name == shape.family.full_name;
+        let others = if is_own { format!(" AND NOT ({})", condition("c")) } else { String::new() };
+        // Without a lock, MySQL would read an older snapshot.
+        let lock = if self.dialect == Dialect::MySql { " LOCK IN SHARE MODE" } else { "" };
+        let rows = format!("{} c JOIN {table} t ON {} WHERE {parents}{others}", child.table, child.join);
+        let check = ResultCheck::NoChildren { child: &child.table };
+        self.query(format!("SELECT count(*) FROM (SELECT 1 FROM {rows} LIMIT 1{lock}) r"), check);
     }
 
     fn add(&mut self, rows: &[&'a Change]) {
         let Some(&first) = rows.first() else { return };
         let shape = &*first.shape;
         match (first.action, self.options.mode, self.dialect) {
-            // MySQL's TRUNCATE would commit the transaction.
-            (Action::Truncate, ..) => self.push(format!("DELETE FROM {}", shape.table)),
-            (Action::Delete, ..) => self.push(self.delete(shape, rows)),
+            (Action::Truncate, ..) => self.add_truncate(first, &[]),
+            (Action::Delete, ..) if first.has_null_key => {
+                self.push(format!("DELETE FROM {} WHERE {}", shape.table, self.condition(first)));
+            }
+            (Action::Delete, ..) => {
+                self.spare_children(rows);
+                self.push(self.delete(shape, rows));
+            }
             (Action::Write, Mode::Insert, _) => self.push(self.insert(shape, rows)),
             (Action::Rekey, ..) => {
                 first.old.iter().for_each(|old| self.count(&[old]));
-                self.rekey(first, shape.columns.len());
+                self.add_rekey(first, KeyUpdate::Guarded);
+            }
+            (Action::Write, mode, _) if first.has_null_key => {
+                self.patch(first);
+                if mode == Mode::Upsert {
+                    self.push(self.insert_null_key(first));
+                }
             }
             (Action::Write, Mode::Upsert, _) if shape.has_deferrable_key => {
                 if changeable(shape).next().is_some() {
@@ -115,18 +189,40 @@ impl<'a> Script<'a> {
         }
     }
 
+    /// Adds statements that run only if all earlier checks have passed.
+    pub(super) fn push_after_checks(&mut self, statement: String) {
+        if self.requests.last().is_some_and(|request| request.checks.is_empty()) {
+            self.push(statement);
+        } else {
+            self.requests.push(SqlRequest { text: statement, checks: Vec::new() });
+        }
+    }
+
     fn query(&mut self, query: String, check: ResultCheck<'a>) {
         self.push(query);
         self.requests.last_mut().expect("the query is in a request").checks.push(check);
     }
 
     fn insert(&self, shape: &Shape, rows: &[&Change]) -> String {
+        let (start, generated) = self.insert_start(shape);
+        format!("{start} VALUES {}", values(rows.iter().map(|row| row.literals_from(generated))))
+    }
+
+    /// A unique index finds no conflict between two nulls. One key is in one partition, so no other writer adds the row.
+    fn insert_null_key(&self, row: &Change) -> String {
+        let (start, generated) = self.insert_start(&row.shape);
+        let from = if self.dialect == Dialect::MySql { " FROM DUAL" } else { "" };
+        let existing = format!("SELECT 1 FROM {} WHERE {}", row.shape.table, self.condition(row));
+        format!("{start} SELECT {}{from} WHERE NOT EXISTS ({existing})", row.literals_from(generated))
+    }
+
+    /// Returns an insert without its rows, and the number of first columns that it leaves to the database.
+    fn insert_start(&self, shape: &Shape) -> (String, usize) {
         let generated = shape.columns.iter().take_while(|column| column.access == Access::Generated).count();
         let names = list(&shape.columns[generated..], ",", |column| column.name.clone());
         // A record may set an identity column.
         let overriding = if self.dialect == Dialect::Postgres { " OVERRIDING SYSTEM VALUE" } else { "" };
-        let values = values(rows.iter().map(|row| row.literals_from(generated)));
-        format!("INSERT INTO {} ({names}){overriding} VALUES {values}", shape.table)
+        (format!("INSERT INTO {} ({names}){overriding}", shape.table), generated)
     }
 
     fn on_conflict(&self, shape: &Shape) -> String {
@@ -153,8 +249,8 @@ impl<'a> Script<'a> {
     }
 
     /// Updates the available columns of one row. An upsert would write null for the others if the row were missing.
-    fn patch(&mut self, row: &Change) {
-        self.rekey(row, row.shape.columns.len());
+    fn patch(&mut self, row: &'a Change) {
+        self.add_rekey(row, KeyUpdate::Guarded);
         let others = row.cells().skip(row.shape.keys).filter(|(column, _)| column.access == Access::Free);
         let changed = assignments(others);
         if !changed.is_empty() {
@@ -162,12 +258,21 @@ impl<'a> Script<'a> {
         }
     }
 
-    /// Gives a row its new key and the values of so many first columns. An update keeps the rows that refer to it,
-    /// which a delete could cascade to. If records are repeated, the new key has a row already, which the old row replaces.
-    fn rekey(&mut self, new: &Change, columns: usize) {
-        let Some(old) = &new.old else { return };
-        let table = &new.shape.table;
+    /// Gives a row its new key. An update keeps the rows that refer to it, which a delete could cascade to.
+    /// If records are repeated, the new key has a row already, which the old row replaces.
+    pub(super) fn add_rekey(&mut self, new: &'a Change, update: KeyUpdate) {
+        let Some(old) = new.old.as_deref() else { return };
+        let Shape { table, family, .. } = &*new.shape;
+        let dialect = self.dialect;
+        let columns = if update == KeyUpdate::KeyAlone { new.shape.keys } else { new.shape.columns.len() };
         let from = self.condition(old);
+        let replaced =
+            |alias: &str| format!("{} AND NOT {}", has_keys(dialect, alias, &[new]), has_keys(dialect, alias, &[old]));
+        for child in
+            family.children.iter().filter(|it| new.has_complete_log && it.is_fed() && it.on_delete.changes_rows())
+        {
+            self.spare(&new.shape, child, &replaced);
+        }
         // MySQL reads the table of a DELETE only through a derived table with a LIMIT. Its collation may equate the two keys.
         self.push(format!(
             "DELETE FROM {table} WHERE {} AND NOT ({from}) \
@@ -177,10 +282,12 @@ impl<'a> Script<'a> {
         let cells =
             || new.cells().enumerate().map(|(at, (column, literal))| (column, literal.filter(|_| at < columns)));
         let written = || cells().filter(|(column, _)| column.access != Access::Generated);
-        // PostgreSQL refuses to update an identity column. That refusal is better than a delete that cascades.
-        if new.shape.key().iter().all(|column| column.access != Access::Identity)
-            || new.shape.ties.has(Tie::DeleteCascade)
-        {
+        if new.shape.key().iter().all(|column| column.access != Access::Identity) {
+            if update != KeyUpdate::Cascading && children_can_follow(new, old) {
+                for child in family.children.iter().filter(|child| child.on_update.changes_rows()) {
+                    self.spare(&new.shape, child, &|alias| has_keys(dialect, alias, &[old]));
+                }
+            }
             let changed =
                 assignments(written().filter(|(column, _)| column.field.is_key || column.access == Access::Free));
             if !changed.is_empty() {
@@ -189,6 +296,7 @@ impl<'a> Script<'a> {
             return;
         }
         // Only an INSERT can set PostgreSQL's identity column.
+        self.spare_children(&[old]);
         let names = list(written(), ",", |(column, _)| column.name.clone());
         let values = list(written(), ",", |(column, literal)| literal.unwrap_or(&column.name).to_owned());
         self.push(format!(
@@ -219,10 +327,36 @@ impl<'a> Script<'a> {
         list(row.cells().take(row.shape.keys), " AND ", |(column, literal)| {
             let literal = literal.unwrap_or("NULL");
             match self.dialect {
+                _ if row.has_null_key && literal == "NULL" => format!("{} IS NULL", column.name),
                 Dialect::Postgres => format!("{}=CAST({literal} AS {})", column.name, column.cast),
                 Dialect::MySql => format!("{}={literal}", column.name),
             }
         })
+    }
+}
+
+/// Returns whether a changed key can be a second row until the records of all children have moved them to it.
+/// The two keys would be one row in a collation that ignores case.
+fn children_can_follow(new: &Change, old: &Change) -> bool {
+    new.action == Action::Rekey
+        && new.has_complete_log
+        && !new.shape.ties.hides_cascades()
+        && new.shape.family.children.iter().all(ChildTable::is_fed)
+        && new.key().to_lowercase() != old.key().to_lowercase()
+}
+
+/// Returns the condition that a row of the table `alias` has the key of one of these changes.
+fn has_keys(dialect: Dialect, alias: &str, rows: &[&Change]) -> String {
+    let key = rows[0].shape.key();
+    let columns = list(key, ",", |column| format!("{alias}.{}", column.name));
+    let keys = values(rows.iter().map(|row| row.key()));
+    match dialect {
+        Dialect::Postgres => format!(
+            "(({columns}) IN (SELECT {} FROM (VALUES {keys}) v({})))",
+            list(key, ",", |it| format!("v.{}::{}", it.name, it.cast)),
+            list(key, ",", |column| column.name.clone())
+        ),
+        Dialect::MySql => format!("(({columns}) IN ({keys}))"),
     }
 }
 

@@ -1,10 +1,13 @@
 //! Finds a table, and creates it or adds columns to it until it has all fields.
 
+use super::children::TableFamily;
 use super::event::{Operation, Wanted};
 use super::literal::{Conversion, Family, Literals, Target};
 use super::meaning::{Abilities, ColumnTypes, Meaning, parameter_text};
 use super::name::{TableName, folded};
-use super::settings::Words;
+use super::null_key::comment_clause;
+use super::schemaless::is_untyped;
+use super::settings::{KeyMode, Words};
 use super::ties::{TableTies, Tie};
 use crate::connection::{Cause, Dialect, Failure, Session};
 use crate::marks::SNAPSHOT_ONLY;
@@ -21,6 +24,7 @@ pub(super) struct Shape {
     pub(super) columns: Vec<Column>,
     pub(super) keys: usize,
     pub(super) ties: TableTies,
+    pub(super) family: TableFamily,
     /// Whether a deferrable index has all columns of the key. PostgreSQL then refuses `ON CONFLICT`.
     pub(super) has_deferrable_key: bool,
 }
@@ -147,7 +151,7 @@ pub(super) struct Table<'a> {
 
 impl Table<'_> {
     /// Returns None if rows are deleted from a table that its first written row will create.
-    pub(super) async fn prepare(self, session: &mut Session, operation: Operation) -> Done<Option<Shape>> {
+    pub(super) async fn prepare(&self, session: &mut Session, operation: Operation) -> Done<Option<Shape>> {
         let (options, name) = (self.literals.options, &self.name);
         let Words { create, evolve, name_format, .. } = options.class.words();
         let remedy = format!("Mend the table, or correct {name_format}, in which a dot ends the name of a schema");
@@ -206,7 +210,10 @@ impl Table<'_> {
             let names_database = self.literals.dialect == Dialect::MySql && name.contains("`.`");
             let may_be_narrow = found.abilities.has_narrow_charset || names_database;
             let charset = if may_be_narrow { " CHARACTER SET utf8mb4" } else { "" };
-            return Some(format!("CREATE TABLE {name} ({}){charset}", parts.join(", ")));
+            let may_be_null = self.literals.options.key == KeyMode::RecordKey
+                && self.fields.iter().any(|field| field.is_key && field.schema.is_optional);
+            let comment = if may_be_null { comment_clause(self.literals.dialect, name) } else { String::new() };
+            return Some(format!("CREATE TABLE {name} ({}){charset}{comment}", parts.join(", ")));
         }
         // An added column may be null, because the rows that are there have no value for it.
         let missing = self.needed().filter(|field| self.column(found, field).is_none());
@@ -215,8 +222,10 @@ impl Table<'_> {
     }
 
     /// Returns the fields that need a column. One that only snapshots have would be outdated after the next change.
+    /// A field of plain JSON gets its column with its first value, which shows the type.
     fn needed(&self) -> impl Iterator<Item = &Wanted> {
-        self.fields.iter().filter(|field| field.is_key || parameter_text(&field.schema, SNAPSHOT_ONLY).is_none())
+        let has_values = |schema| parameter_text(schema, SNAPSHOT_ONLY).is_none() && !is_untyped(schema);
+        self.fields.iter().filter(move |field| field.is_key || has_values(&field.schema))
     }
 
     fn column<'f>(&self, found: &'f Found, field: &Wanted) -> Option<&'f FoundColumn> {
@@ -287,6 +296,6 @@ impl Table<'_> {
         let keys = columns.iter().filter(|column| column.field.is_key).count();
         let is_deferrable = |column: &Column| found.deferrable.iter().any(|name| dialect.quote(name) == column.name);
         let has_deferrable_key = columns[..keys].iter().all(is_deferrable);
-        Shape { table: self.name.clone(), columns, keys, ties, has_deferrable_key }
+        Shape { table: self.name.clone(), columns, keys, ties, family: TableFamily::default(), has_deferrable_key }
     }
 }

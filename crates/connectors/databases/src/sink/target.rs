@@ -5,6 +5,7 @@
 //! If it is rolled back, each writer goes on alone. If its outcome is unknown, all of them fail, and no batch is sent again.
 
 use super::change::Change;
+use super::children::FeedMarks;
 use super::event::{Event, Signature};
 use super::literal::Literals;
 use super::settings::Options;
@@ -24,6 +25,7 @@ const SHARED_BYTES_MAX: usize = 256 << 10;
 pub(super) struct SinkTarget {
     pub(super) options: Options,
     pub(super) pool: Pool,
+    pub(super) marks: FeedMarks,
     /// What writers have described since the last claim or failure. Lock order: a leaf.
     shapes: Mutex<Vec<(Signature, Arc<Shape>)>>,
     /// The batches that wait for a session, the oldest first. Lock order: a leaf.
@@ -46,7 +48,7 @@ enum SharedOutcome {
 
 impl SinkTarget {
     pub(super) fn new(options: Options, pool: Pool) -> SinkTarget {
-        SinkTarget { options, pool, shapes: Mutex::default(), waiting: Mutex::default() }
+        SinkTarget { options, pool, marks: FeedMarks::default(), shapes: Mutex::default(), waiting: Mutex::default() }
     }
 
     pub(super) fn literals(&self) -> Literals<'_> {
@@ -117,7 +119,7 @@ impl SinkTarget {
                 // A deferred constraint or a conflict has refused the commit.
                 Err(_) => {}
             },
-            Err(Setback::Failed(_) | Setback::Fenced | Setback::Rejected(_)) => {}
+            Err(Setback::Failed(_) | Setback::Fenced | Setback::Outdated | Setback::Rejected(_)) => {}
         }
         scope.end(session, "ROLLBACK").await?;
         Ok(SharedOutcome::RolledBack)

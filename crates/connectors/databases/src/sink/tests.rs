@@ -1,4 +1,4 @@
-use super::change::{Action, Change, ChangeGroups, push_arrival};
+use super::change::{Action, Change, ChangeGroups, push_arrival, replaced_offsets};
 use super::event::Event;
 use super::literal::{Conversion, Literals, Target};
 use super::meaning::Meaning;
@@ -8,11 +8,12 @@ use super::settings::Options;
 use super::statements::{ResultCheck, Script};
 use super::table::{Access, Found, FoundColumn, Shape, Table};
 use super::ties::{TableTies, Tie, TiesVersion};
+use super::transaction::{BlockedChange, Rejection};
 use super::unavailable::{Placeholder, departure, departure_length};
 use super::{Confluent, Debezium, Original};
 use crate::connection::Dialect::{self, MySql, Postgres};
 use ottla_connector::data::{Decimal, Field, Logical, Type};
-use ottla_connector::{Batch, Data, Done, Record, Schema, Value};
+use ottla_connector::{Data, Done, Record, Schema, Value};
 use ottla_host::Monotonic;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -101,7 +102,9 @@ fn script(literals: Literals<'_>, changes: &[Change]) -> String {
     let [request] = &script.requests[..] else { panic!("{} requests", script.requests.len()) };
     let mut checks = request.checks.iter().map(|check| match check {
         ResultCheck::Rows { expected, .. } => format!("expect {expected}"),
-        ResultCheck::Ties { version, .. } => format!("expect ties {version}"),
+        ResultCheck::Version(version) => format!("expect ties {version}"),
+        ResultCheck::Lock => "lock".to_owned(),
+        ResultCheck::NoChildren { child } => format!("spare {child}"),
     });
     let text = |statement: &str| {
         if statement.starts_with("SELECT") { checks.next().unwrap() } else { statement.to_owned() }
@@ -154,16 +157,24 @@ fn batch_that_is_reordered_or_deletes_checks_that_its_table_has_no_new_tie() {
 }
 
 #[test]
-fn violation_waits_for_a_bounded_time_and_not_again_in_the_next_writer() {
-    let (mut patience, records) = (WriterPatience::default(), [&(5, record("1:a,b"))]);
-    let at = |seconds| Monotonic(0) + Duration::from_secs(seconds);
-    patience.hold(at(0), &records);
-    patience.hold(at(1), &records);
-    assert_eq!([2, 3].map(|seconds| patience.may_hold(at(seconds), &records)), [true, false]);
-    let (mut next, mut batch) = (WriterPatience::default(), Batch::new(Vec::new(), 0));
-    batch.announce(&patience.abandon(5..6));
-    next.note_batch(&batch);
-    assert_eq!([5, 6].map(|offset| next.may_hold(at(0), &[&(offset, record("1:a,b"))])), [false, true]);
+fn violation_waits_for_a_bounded_time_unless_it_follows_a_cascade_that_waits() {
+    let mut patience = WriterPatience::default();
+    let held = [5, 6, 7].map(|offset| (offset, record("1:a,b")));
+    let blocked =
+        |offset| BlockedChange { rejection: Rejection::bad(offset, String::new()), would_cascade: offset == 6 };
+    let overdue = [0, 2, 3, 1000].map(|seconds| {
+        let now = Monotonic(0) + Duration::from_secs(seconds);
+        Vec::from_iter(patience.note_attempt(now, &held, [5, 6, 7].map(blocked).into()).iter().map(|it| it.offset))
+    });
+    assert_eq!(overdue, [vec![], vec![], vec![5], vec![5]]);
+}
+
+#[test]
+fn change_is_replaced_only_by_one_that_leaves_none_of_its_effects() {
+    let literals = Literals { dialect: Postgres, options: &options(UPSERT) };
+    let replaced = |ties, records| Vec::from_iter(replaced_offsets(&tied_changes(ties, literals, records)));
+    assert_eq!(replaced(TableTies::default, "1:a,b 2 1:?,c 2:a,b 3:?,a 3:?,b 4:?,a 4:a,? 5:a,b 5"), [1, 4, 8]);
+    assert_eq!(replaced(|| tied(&[Tie::Referenced]), "1:a,b 2 1:c,d 2:a,b 2:c,d"), [3]);
 }
 
 #[test]
@@ -202,7 +213,7 @@ fn placeholder_is_known_in_each_encoding() {
 fn create_follows_only_the_delete_of_its_own_old_key() {
     let start = |before: &str| {
         let records: Vec<_> = (0..).zip(before.split_whitespace().map(record)).collect();
-        departure(&records.iter().collect::<Vec<_>>(), &record("2:?,x+__debezium.oldkey=1"))
+        departure(&records, &record("2:?,x+__debezium.oldkey=1"))
     };
     assert_eq!(start("1:a,b 1+__debezium.newkey=2 1+__debezium.newkey=2"), Some(1));
     assert_eq!(start("5+__debezium.newkey=6 1+__debezium.newkey=2"), Some(1));
@@ -212,7 +223,7 @@ fn create_follows_only_the_delete_of_its_own_old_key() {
 #[test]
 fn row_with_the_key_nan_can_depart() {
     let delete = (0, record("1+__debezium.newkey=2").with_key(f64::NAN));
-    assert_eq!(departure_length(&[&delete, &delete]), 2);
+    assert_eq!(departure_length(&[delete.clone(), delete]), 2);
 }
 
 #[test]

@@ -90,7 +90,12 @@ impl TableTies {
 
     /// Returns whether a delete can take other rows with it.
     pub(super) fn may_cascade(&self) -> bool {
-        self.has_any(&[Tie::DeleteCascade, Tie::DeleteTrigger, Tie::Unknown])
+        self.has(Tie::DeleteCascade) || self.hides_cascades()
+    }
+
+    /// Returns whether a delete can reach rows that no query for children finds.
+    pub(super) fn hides_cascades(&self) -> bool {
+        self.has_any(&[Tie::DeleteTrigger, Tie::Unknown])
     }
 
     /// Returns whether a delete and an insert can differ from the update of a key in what they do to other rows.
@@ -98,13 +103,13 @@ impl TableTies {
         self.has(Tie::Referenced) || self.may_cascade()
     }
 
-    /// Warns if the deletes of a partition can overtake changes in other partitions.
+    /// Warns if the deletes of a partition can overtake changes in other partitions, and no mark prevents that.
     pub(super) fn warn_of_cascades(&self, table: &str, partition: i32) {
         if self.has(Tie::DeleteCascade) && (!self.has(Tie::SelfReference) || partition > 0) {
             tracing::warn!(
                 table,
                 "a delete can cascade to rows whose newer changes are in another partition, which loses rows; \
-                 send the changes of all tables in the cascade through one partition, or drop the cascade in the target"
+                 send the changes of all tables in the cascade through one topic with one partition"
             );
         }
     }
@@ -157,9 +162,7 @@ fn postgres_queries(table: &str) -> TieQueries {
 /// Only a user with the privilege TRIGGER sees triggers, and MariaDB shows the rules of foreign keys only with a
 /// privilege on their database. A privilege that comes from a role is not listed.
 fn mysql_queries(name: &TableName) -> TieQueries {
-    let (database, table) = name.database_and_table();
-    let database = database.map_or("DATABASE()".to_owned(), |name| Dialect::MySql.literal(name));
-    let table = Dialect::MySql.literal(table);
+    let [database, table] = name.mysql_literals();
     let is_own = |schema: &str, name: &str| format!("{schema} = {database} AND {name} = {table}");
     let from = |view: &str, condition: &str| format!("FROM information_schema.{view} WHERE {condition}");
     let exists = |rows: &str| format!("EXISTS (SELECT 1 {rows})");

@@ -4,6 +4,7 @@ use super::change::{Action, Change};
 use super::statements::{ResultCheck, Script};
 use crate::connection::{Cause, Dialect, Failure, Session, Violation};
 use ottla_connector::refusals::{Effect, Refusals};
+use std::collections::BTreeSet;
 
 const NO_OLD_ROW: &str = "the row has got a new key and lacks an unchanged large value, which no old row supplies. \
     That needs delete.enabled=true and a topic with one partition, or REPLICA IDENTITY FULL or binlog_row_image=FULL at the source";
@@ -13,6 +14,8 @@ pub(super) enum Setback {
     Failed(Failure),
     /// Another writer has taken a partition over.
     Fenced,
+    /// A table has got a foreign key or a trigger, or one of its children a mark.
+    Outdated,
     Rejected(Vec<Rejection>),
 }
 
@@ -20,25 +23,29 @@ pub(super) enum Setback {
 pub(super) struct Rejection {
     pub(super) offset: i64,
     pub(super) why: String,
-    pub(super) prospect: Prospect,
     /// The record's effect if its refusal is a sign of the target's state.
     pub(super) refused: Option<Effect>,
 }
 
-/// What could let a rejected record pass, from the most final rejection to the least.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Prospect {
-    Final,
-    /// It violates a constraint alone, but may pass with its source's transaction once other bad records are removed.
-    WithItsTransaction,
-    /// Its source's transaction may also go on in the next batch.
-    WithLaterRecords,
+/// What a committed transaction has not applied.
+#[derive(Default)]
+pub(super) struct Leftovers {
+    /// The offsets of the blocked changes, and of the changes that must not overtake them.
+    pub(super) offsets: BTreeSet<i64>,
+    pub(super) blocked: Vec<BlockedChange>,
+}
+
+/// A change that other records may let pass.
+pub(super) struct BlockedChange {
+    pub(super) rejection: Rejection,
+    /// Whether the sink holds it back. Otherwise the database refuses it.
+    pub(super) would_cascade: bool,
 }
 
 impl Rejection {
     /// Returns the rejection of a record that the database has not seen.
     pub(super) fn bad(offset: i64, why: String) -> Rejection {
-        Rejection { offset, why, prospect: Prospect::Final, refused: None }
+        Rejection { offset, why, refused: None }
     }
 
     pub(super) fn note(&self, refusals: &mut Refusals) {
@@ -106,22 +113,30 @@ pub(super) async fn apply(session: &mut Session, script: &Script<'_>) -> Result<
             let [result] = results.next().unwrap_or_default();
             match check {
                 ResultCheck::Rows { first, .. } if first.action == Action::Delete && result == "0" => {
-                    let mut failure = Failure::new(Cause::Row, "no row has the old key".to_owned());
-                    failure.violation = Some(Violation::MissingRow);
-                    return Err(failure.into());
+                    return Err(violated(Violation::MissingRow, "no row has the old key".to_owned()));
                 }
                 ResultCheck::Rows { expected, first } => {
                     lost_moves.extend(report_missing(first, expected.saturating_sub(result.parse().unwrap_or(0))));
                 }
-                ResultCheck::Ties { version, .. } if result == *version => {}
-                ResultCheck::Ties { table, .. } => {
-                    let message = format!("the foreign keys or triggers of {table} have changed");
-                    return Err(Failure::new(Cause::Definition, message).into());
+                ResultCheck::NoChildren { child } if result != "0" => {
+                    let message = format!(
+                        "the change would cascade to rows of {child}, which the source has not changed in that way so far. \
+                         If no record changes those rows, update or delete them, or drop the foreign key in the target"
+                    );
+                    return Err(violated(Violation::Cascade, message));
                 }
+                ResultCheck::Version(version) if result != *version => return Err(Setback::Outdated),
+                ResultCheck::NoChildren { .. } | ResultCheck::Version(_) | ResultCheck::Lock => {}
             }
         }
     }
     if lost_moves.is_empty() { Ok(()) } else { Err(Setback::Rejected(lost_moves)) }
+}
+
+fn violated(violation: Violation, message: String) -> Setback {
+    let mut failure = Failure::new(Cause::Row, message);
+    failure.violation = Some(violation);
+    failure.into()
 }
 
 /// Reports the rows that patches have not met. Returns the rejection if the first change is a move.

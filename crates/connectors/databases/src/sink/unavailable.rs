@@ -56,8 +56,13 @@ pub(super) fn is_arrival(record: &Record) -> bool {
     header(record, OLD_KEY).is_some()
 }
 
+/// Returns whether a record is the delete, the tombstone or the create of a row that gets another key.
+pub(super) fn is_key_change(record: &Record) -> bool {
+    is_arrival(record) || header(record, NEW_KEY).is_some()
+}
+
 /// Returns how many records at the end are the delete and the tombstone of one row that gets another key.
-pub(super) fn departure_length(records: &[&(i64, Record)]) -> usize {
+pub(super) fn departure_length(records: &[(i64, Record)]) -> usize {
     let Some((_, last)) = records.last() else { return 0 };
     // As JSON, a key with NaN equals itself.
     let departs = |record: &Record| header(record, NEW_KEY).is_some() && json(&record.key) == json(&last.key);
@@ -66,7 +71,7 @@ pub(super) fn departure_length(records: &[&(i64, Record)]) -> usize {
 
 /// Returns the offset at which the delete of an arriving row begins, if that delete directly precedes it.
 /// In a topic with several partitions, the preceding delete may be that of another row.
-pub(super) fn departure(before: &[&(i64, Record)], arrival: &Record) -> Option<i64> {
+pub(super) fn departure(before: &[(i64, Record)], arrival: &Record) -> Option<i64> {
     let (offset, delete) = before.get(before.len() - departure_length(before))?;
     let is_same_change = match (delete.value.field("source"), arrival.value.field("source")) {
         (Some(one), Some(other)) if one.value != Value::Null => one.value == other.value,

@@ -10,8 +10,10 @@ pub(super) use geometry::extension;
 pub(super) use target::{Family, Figure, Target};
 
 use super::meaning::{BITS_MAX, Meaning, parameter};
+use super::schemaless::is_inferred;
 use super::settings::Options;
 use crate::connection::{Dialect, hex};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_connector::data::{BadRecord, Decimal, Type};
 use ottla_connector::{Data, Schema, Value};
 use std::borrow::Cow;
@@ -161,6 +163,9 @@ fn plain<'v>(to: Conversion<'_>, value: &'v Value) -> Result<Cell<'v>, BadRecord
         Value::Float64(number) => float(*number),
         Value::Decimal(number) => decimal(family, number),
         Value::String(text) if family.is_number() => number(text),
+        Value::String(text) if family == Family::Binary && is_inferred(to.schema) => {
+            Cell::Bytes(BASE64_STANDARD.decode(text).map_err(|_| BadRecord("the text is no Base64".into()))?.into())
+        }
         Value::String(text) => Cell::Text(text.into()),
         // `include.unknown.datatypes` publishes the text of a value as bytes.
         Value::Bytes(bytes) if family == Family::Opaque => {
@@ -241,7 +246,7 @@ fn sparse_vector(fields: &[Value]) -> Option<String> {
 }
 
 fn data(schema: &Arc<Schema>, value: &Value) -> Data {
-    Data::new(schema.clone(), value.clone())
+    Data { schema: (!is_inferred(schema)).then(|| schema.clone()), value: value.clone() }
 }
 
 fn variable_decimal(schema: &Arc<Schema>, value: &Value) -> Result<Decimal, BadRecord> {

@@ -1,0 +1,167 @@
+//! The tables that refer to a table, and which of them get their changes from a complete log.
+//!
+//! Only a partition has an order. So a cascade in the target can reach a row that the source has moved to another parent,
+//! or has written for a later parent with the same key. PostgreSQL logs each cascaded change, so its copy needs no cascade.
+//! A sink marks each table that it feeds from such a log, before it writes the first row. A change then waits while its
+//! cascade would reach a row of a marked table. Cascades into other tables run, because no record replaces them.
+//!
+//! The marks are rows in the table of offsets, so that all tasks and connectors see them.
+
+use super::name::TableName;
+use super::offsets::Claim;
+use crate::connection::{Cause, Dialect, Failure, Session};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::SeqCst;
+use tokio::sync::Mutex;
+
+/// Whether this task has marked a table, by the table's full name. Lock order: a leaf.
+#[derive(Default)]
+pub(super) struct FeedMarks(Mutex<BTreeMap<String, Arc<AtomicBool>>>);
+
+#[derive(Default)]
+pub(super) struct TableFamily {
+    /// The name of the table in marks. A partition of PostgreSQL has the name of its root.
+    pub(super) full_name: String,
+    pub(super) is_marked_here: Arc<AtomicBool>,
+    pub(super) children: Vec<ChildTable>,
+    /// Counts the marks that children have got since they were read.
+    pub(super) new_marks_query: Option<String>,
+}
+
+/// A foreign key that refers to the table.
+pub(super) struct ChildTable {
+    pub(super) full_name: String,
+    /// The name in SQL.
+    pub(super) table: String,
+    /// The condition that joins the child `c` with the parent `t`.
+    pub(super) join: String,
+    pub(super) on_delete: ReferentialAction,
+    pub(super) on_update: ReferentialAction,
+    was_marked: bool,
+    is_marked_here: Arc<AtomicBool>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReferentialAction {
+    Refuse,
+    Cascade,
+    /// `SET NULL` or `SET DEFAULT`.
+    Reset,
+}
+
+impl FeedMarks {
+    async fn of(&self, full_name: &str) -> Arc<AtomicBool> {
+        self.0.lock().await.entry(full_name.to_owned()).or_default().clone()
+    }
+}
+
+impl ChildTable {
+    pub(super) fn is_fed(&self) -> bool {
+        self.was_marked || self.is_marked_here.load(SeqCst)
+    }
+}
+
+impl ReferentialAction {
+    /// Reads PostgreSQL's letter or MySQL's words.
+    fn named(name: &str) -> ReferentialAction {
+        match name {
+            "c" | "CASCADE" => ReferentialAction::Cascade,
+            "n" | "d" | "SET NULL" | "SET DEFAULT" => ReferentialAction::Reset,
+            _ => ReferentialAction::Refuse,
+        }
+    }
+
+    pub(super) fn changes_rows(self) -> bool {
+        self != ReferentialAction::Refuse
+    }
+}
+
+impl TableFamily {
+    /// `sql_name` is the table's name in SQL. Without a claim, only the marks of this task are known.
+    pub(super) async fn read(
+        session: &mut Session,
+        name: &TableName,
+        sql_name: &str,
+        marks: &FeedMarks,
+        claim: Option<&Claim>,
+    ) -> Result<TableFamily, Failure> {
+        let query = match session.dialect() {
+            Dialect::Postgres => postgres_query(sql_name),
+            Dialect::MySql => mysql_query(name),
+        };
+        let mut family = TableFamily::default();
+        let mut unmarked = Vec::new();
+        for [full_name, table, join, on_delete, on_update] in session.texts(&query).await? {
+            let is_marked_here = marks.of(&full_name).await;
+            if table.is_empty() {
+                family = TableFamily { full_name, is_marked_here, ..family };
+                continue;
+            }
+            let was_marked = match claim {
+                Some(claim) => session.texts::<1>(&claim.count_marks(&[&full_name])).await? != [["0"]],
+                None => false,
+            };
+            let [on_delete, on_update] = [on_delete, on_update].map(|name| ReferentialAction::named(&name));
+            let child = ChildTable { full_name, table, join, on_delete, on_update, was_marked, is_marked_here };
+            unmarked.extend((!was_marked).then(|| child.full_name.clone()));
+            if child.is_fed() || is_readable(session, &child.table).await? {
+                family.children.push(child);
+            }
+        }
+        let unmarked = Vec::from_iter(unmarked.iter().map(String::as_str));
+        family.new_marks_query = claim.filter(|_| !unmarked.is_empty()).map(|claim| claim.count_marks(&unmarked));
+        Ok(family)
+    }
+
+    /// Returns whether a delete can change rows of a table that has no mark.
+    pub(super) fn reaches_unfed_rows(&self) -> bool {
+        self.children.iter().any(|child| child.on_delete.changes_rows() && !child.is_fed())
+    }
+}
+
+async fn is_readable(session: &mut Session, table: &str) -> Result<bool, Failure> {
+    match session.execute(&format!("SELECT 1 FROM {table} LIMIT 0")).await {
+        Ok(_) => Ok(true),
+        Err(failure) if failure.cause == Cause::Privilege => Ok(false),
+        Err(failure) => Err(failure),
+    }
+}
+
+/// Each query has a row with the table's own full name, and one for each foreign key.
+/// The copies that PostgreSQL makes of a foreign key for partitions are left out.
+fn postgres_query(table: &str) -> String {
+    let table = format!("to_regclass({})", Dialect::Postgres.literal(table));
+    let name = |id: &str| format!("(pg_identify_object('pg_class'::regclass, {id}, 0)).identity");
+    let root = |id: &str| name(&format!("COALESCE(pg_partition_root({id})::oid, {id}::oid)"));
+    let own = format!("(SELECT relid::oid FROM pg_partition_tree({table}) UNION SELECT {table}::oid)");
+    format!(
+        "SELECT {}, '', '', '', '' UNION ALL SELECT {}, {}, \
+           (SELECT string_agg(format('c.%I = t.%I', c.attname, t.attname), ' AND ') FROM unnest(conkey, confkey) k(c, t) \
+            JOIN pg_attribute c ON (c.attrelid, c.attnum) = (conrelid, k.c) \
+            JOIN pg_attribute t ON (t.attrelid, t.attnum) = (confrelid, k.t)), confdeltype::text, confupdtype::text \
+         FROM pg_constraint WHERE confrelid IN {own} \
+         AND conparentid NOT IN (SELECT oid FROM pg_constraint WHERE confrelid IN {own})",
+        root(&table),
+        root("conrelid"),
+        name("conrelid")
+    )
+}
+
+fn mysql_query(name: &TableName) -> String {
+    let [database, table] = name.mysql_literals();
+    let quoted = |column: &str| format!("'`', REPLACE({column}, '`', '``'), '`'");
+    let name = format!("CONCAT({}, '.', {})", quoted("k.TABLE_SCHEMA"), quoted("k.TABLE_NAME"));
+    format!(
+        "SELECT {name}, '', '', '', '' FROM information_schema.TABLES k \
+         WHERE TABLE_SCHEMA = {database} AND TABLE_NAME = {table}; \
+         SELECT {name}, {name}, GROUP_CONCAT('c.', {}, ' = t.', {} SEPARATOR ' AND '), DELETE_RULE, UPDATE_RULE \
+         FROM information_schema.KEY_COLUMN_USAGE k JOIN information_schema.REFERENTIAL_CONSTRAINTS r \
+           USING (CONSTRAINT_SCHEMA, CONSTRAINT_NAME, TABLE_NAME) \
+         WHERE k.REFERENCED_TABLE_SCHEMA = {database} AND k.REFERENCED_TABLE_NAME = {table} \
+         GROUP BY k.TABLE_SCHEMA, k.TABLE_NAME, k.CONSTRAINT_NAME, DELETE_RULE, UPDATE_RULE",
+        quoted("COLUMN_NAME"),
+        quoted("REFERENCED_COLUMN_NAME")
+    )
+}
