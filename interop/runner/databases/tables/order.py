@@ -1,17 +1,23 @@
-"""Single histories of Debezium's records, whose topics reach the table sink in a chosen order."""
+"""Histories of Debezium's records, whose topics reach the table sink in a chosen order."""
 import json
+import os
+import random
+from collections.abc import Sequence
 from typing import Any
 
 from ...sinks.topics import dead_letters
 from ...waiting import until
 from .bench import Bench, struct
 from .sink import UPSERT
+from .ties import BATCH_SIZES
 
 # A row has the fields `id` and `parent`.
 Row = tuple[int, int | None]
+# The old and the new row. A change without rows is a truncate.
+Change = tuple[Row | None, Row | None]
 
 
-def _line(operation: str, before: Row | None, after: Row | None, header: str, connector: str) -> str:
+def _line(operation: str, before: Row | None, after: Row | None, header: str, origin: dict[str, object]) -> str:
     def fields(kind: str, *names: str) -> list[dict[str, Any]]:
         return [{"field": name, "type": kind, "optional": True} for name in names]
 
@@ -19,19 +25,25 @@ def _line(operation: str, before: Row | None, after: Row | None, header: str, co
     source = {"field": "source", "type": "struct", "fields": fields("string", "connector") + fields("int64", "txId")}
     schema = {"type": "struct", "name": "t.Envelope", "fields": [row | {"field": "before"}, row | {"field": "after"}, source, *fields("string", "op")]}
     rows = {name: values and dict(zip(("id", "parent"), values, strict=True)) for name, values in (("before", before), ("after", after))}
-    payload = rows | {"source": {"connector": connector, "txId": 1 if connector == "postgresql" else None}, "op": operation}
+    payload = rows | {"source": origin, "op": operation}
     return f"{header}\t{struct(id=(after or before or (0,))[0])}\t{json.dumps({'schema': schema, 'payload': payload})}\n"
 
 
-def send(bench: Bench, name: str, *changes: tuple[Row | None, Row | None], connector: str = "postgresql") -> None:
-    """Writes the old and new rows of one transaction as Java's Debezium does. A change without rows is a truncate."""
+def send(bench: Bench, name: str, *changes: Change, connector: str = "postgresql") -> None:
+    _send_transactions(bench, name, [changes], connector)
+
+
+def _send_transactions(bench: Bench, name: str, transactions: Sequence[Sequence[Change]], connector: str) -> None:
+    """Writes the records that Java's Debezium would write."""
     lines = []
-    for before, after in changes:
-        if before and after and before[0] != after[0]:
-            lines += [_line("d", before, None, f"__debezium.newkey={after[0]}", connector),
-                      _line("c", None, after, f"__debezium.oldkey={before[0]}", connector)]
-        else:
-            lines.append(_line("u" if before and after else "c" if after else "d" if before else "t", before, after, "none=0", connector))
+    for number, changes in enumerate(transactions):
+        origin = {"connector": connector, "txId": number if connector == "postgresql" else None}
+        for before, after in changes:
+            if before and after and before[0] != after[0]:
+                lines += [_line("d", before, None, f"__debezium.newkey={after[0]}", origin),
+                          _line("c", None, after, f"__debezium.oldkey={before[0]}", origin)]
+            else:
+                lines.append(_line("u" if before and after else "c" if after else "d" if before else "t", before, after, "none=0", origin))
     properties = ("parse.key=true", "parse.headers=true", "headers.key.separator==")
     bench.node.tool("console-producer", "--topic", bench.prefix + name, *(word for it in properties for word in ("--reader-property", it)),
                     input_text="".join(lines))
@@ -87,12 +99,58 @@ def binlog_relies_on_the_cascades_of_the_target(bench: Bench) -> None:
     bench.wait_for_rows("select * from goods", [(2, 2)])
 
 
+def move_that_a_cascade_of_the_binlog_has_overtaken_is_refused(bench: Bench) -> None:
+    bench.sql("create table towns (id int primary key, parent int); insert into towns values (1, 0), (2, 0)")
+    _child(bench, "roads", "towns", "(1, 1)")
+    _child(bench, "houses", "roads", "(1, 1)")
+    send(bench, "towns", ((1, 0), None), connector="mysql")
+    bench.sink("towns", UPSERT)
+    bench.wait_for_rows("select id from towns", [(2,)])
+    send(bench, "roads", ((1, 1), (1, 2)), (None, (2, 2)), ((2, 2), (2, None)), connector="mysql")
+    bench.sink("roads", UPSERT)
+    bench.fails_with("roads", "offset 0", "Copy those rows from the source", "one topic with one partition")
+    bench.sql("insert into roads values (1, 2)")
+    bench.wait_for_rows("select * from roads order by id", [(1, 2), (2, None)])
+
+
+def rows_that_refer_to_each_other_are_deleted(bench: Bench) -> None:
+    bench.sql("create table teams (id int primary key, parent int); insert into teams values (1, 1), (2, 2)")
+    _child(bench, "staff", "teams", "(1, 1), (2, 2)")
+    bench.sql("alter table teams add foreign key (parent) references staff (id) on delete set null")
+    for table in ("teams", "staff"):
+        send(bench, table, (None, (3, None)))
+        bench.sink(table, UPSERT)
+        bench.wait_for_rows(f"select count(*) from {table}", [(3,)])
+    for table in ("teams", "staff"):
+        send(bench, table, ((1, 1), None))
+    bench.wait_for_rows("select * from teams union all select * from staff order by id", [(2, 2), (2, 2), (3, None), (3, None)])
+
+
+def _shuffle_keys(dice: random.Random, rows: list[Row]) -> list[Change]:
+    """Changes the rows in one transaction. Their keys and values are few, and the keys are unique only at its end."""
+    changes: list[Change] = []
+    moved = dice.sample(range(len(rows)), dice.randint(1, 4))
+    free = sorted(set(range(12)) - {key for at, (key, _) in enumerate(rows) if at not in moved})
+    passing = [(dice.choice(moved), dice.randrange(12)) for _ in range(dice.randrange(3))]
+    for at, key in passing + list(zip(moved, dice.sample(free, len(moved)), strict=True)):
+        after = (key, dice.choice([rows[at][1], dice.randrange(3)]))
+        changes.append((rows[at], after))
+        rows[at] = after
+    return changes
+
+
 def rows_that_share_a_key_in_debeziums_records_all_stay(bench: Bench) -> None:
-    """All keys are shifted, and then the row with the value 10 passes through the key of another row."""
-    bench.sql("create table shifted (id int primary key, parent int); insert into shifted values (1, 10), (2, 20), (3, 30), (7, 70)")
-    send(bench, "shifted", ((1, 10), (2, 10)), ((2, 20), (3, 20)), ((3, 30), (4, 30)), ((2, 10), (7, 10)), ((7, 10), (8, 10)))
-    bench.sink("shifted", UPSERT | {"consumer.override.max.poll.records": "1"})
-    bench.wait_for_rows("select * from shifted order by id", [(3, 20), (4, 30), (7, 70), (8, 10)])
+    seed = int(os.environ.get("OTTLA_SEED") or random.randrange(10 ** 9))
+    dice = random.Random(seed)
+    rows: list[Row] = [(key, key % 3) for key in range(8)]
+    transactions = [[(None, row) for row in rows], *(_shuffle_keys(dice, rows) for _ in range(30))]
+    for size in BATCH_SIZES:
+        table = f"shifted{size}_seed{seed}"
+        bench.sql(f"create table {table} (id int primary key, parent int)")
+        _send_transactions(bench, table, transactions, "postgresql")
+        bench.sink(table, UPSERT | {"consumer.override.max.poll.records": str(size)})
+    for size in BATCH_SIZES:
+        bench.wait_for_rows(f"select * from shifted{size}_seed{seed} order by id", sorted(rows))
 
 
 def key_that_cannot_be_updated_changes_without_a_cascade(bench: Bench) -> None:
@@ -121,6 +179,7 @@ def held_orphan_becomes_a_dead_letter_without_a_restart(bench: Bench) -> None:
 
 STORIES = [
     delete_waits_for_the_connector_of_its_children, truncate_keeps_the_children_of_reloaded_rows, binlog_relies_on_the_cascades_of_the_target,
+    move_that_a_cascade_of_the_binlog_has_overtaken_is_refused, rows_that_refer_to_each_other_are_deleted,
     rows_that_share_a_key_in_debeziums_records_all_stay, key_that_cannot_be_updated_changes_without_a_cascade,
     held_orphan_becomes_a_dead_letter_without_a_restart,
 ]

@@ -24,6 +24,8 @@ class TiedTable:
     changes: tuple[str, ...] = ()
     # The table that a trigger fills.
     ledger: str | None = None
+    # The statements that only the copies get.
+    of_copy: tuple[str, ...] = ()
 
 
 CHANGES = (
@@ -59,6 +61,7 @@ COMMON = [TiedTable("cascading", f"{TREE} on delete cascade on update cascade",
 OF_POSTGRES = [
     TiedTable("deferring", f"{TREE} deferrable", changes=("update # set id = {new} where id = {a}; update # set parent = {new} where parent = {a}",)),
     TiedTable("merging", f"{TREE} on delete cascade", changes=(MERGE,)),
+    TiedTable("counted", f"{TREE} on delete cascade on update cascade", of_copy=("alter table # alter id add generated always as identity",)),
     TiedTable("following", f"{TREE} on delete set null on update cascade"),
     TiedTable("coded", "primary key (id), unique (place), foreign key (parent) references # (place) on delete cascade on update cascade",
               changes=("update # set place = {new} where place = {a}; update # set place = {a} where id = {b}",)),
@@ -87,7 +90,8 @@ class TiedRound:
         for schema in (self.source, *self.targets.values()):
             self.database.sql(f"create schema {schema}")
             for table in self.tables:
-                for statement in (f"create table # (id int, parent int, place int, n int, {table.constraints})", *table.further):
+                own = table.further + (() if schema == self.source else table.of_copy)
+                for statement in (f"create table # (id int, parent int, place int, n int, {table.constraints})", *own):
                     self._sql(schema, table, statement)
         for table in self.tables:
             self._plant(table)

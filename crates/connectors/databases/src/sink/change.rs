@@ -40,6 +40,8 @@ pub(super) struct Change {
     pub(super) has_complete_log: bool,
     /// Whether it is the delete or the create of a row that gets another key.
     pub(super) is_key_change: bool,
+    /// Whether the row leaves a parent whose delete may have overtaken it, and taken its children. The row must exist.
+    pub(super) leaves_parent: bool,
     /// Whether the record's key has a null, which equals itself in Kafka but not in SQL.
     pub(super) has_null_key: bool,
     pub(super) action: Action,
@@ -91,7 +93,14 @@ impl Change {
             }
             ends.push(sql.len());
         }
+        let is_changed = |name: &str| {
+            let quoted = literals.dialect.quote(name);
+            columns.iter().any(|column| column.name == quoted && event.changes(&column.field.name))
+        };
+        let leaves_parent =
+            options.mode == Mode::Upsert && !event.has_complete_log && shape.family.relaying_columns().any(is_changed);
         Ok(Change {
+            leaves_parent,
             offset,
             transaction: event.transaction,
             has_complete_log: event.has_complete_log,
@@ -177,7 +186,7 @@ impl Change {
         let is_insert = self.action == Action::Write
             && (options.mode == Mode::Insert || (options.mode == Mode::Upsert && !has_deferrable_key));
         match self.action {
-            _ if self.has_null_key => 1,
+            _ if self.has_null_key || self.leaves_parent => 1,
             // The row of a move is counted before a later move takes it away.
             Action::Move | Action::Rekey => 1,
             // Patches are separate statements in any case.
@@ -228,6 +237,8 @@ pub(super) fn replaced_offsets(changes: &[Change]) -> BTreeSet<i64> {
         }
         if change.action == Action::Truncate {
             truncated.insert(change.row().0);
+        } else if change.leaves_parent {
+            later.remove(&change.row());
         } else if !is_replaced || change.deletes_blindly() {
             later.insert(change.row(), change);
         }
@@ -313,7 +324,7 @@ fn groups<'a>(literals: Literals<'_>, ordered: Vec<&'a Change>) -> Vec<Vec<&'a C
     let (mut groups, mut keys) = (Vec::<Vec<&Change>>::new(), BTreeSet::new());
     for change in ordered {
         let joins = |first: &Change| {
-            first.action == change.action && !first.has_null_key && Arc::ptr_eq(&first.shape, &change.shape)
+            first.action == change.action && first.rows_max(literals) > 1 && Arc::ptr_eq(&first.shape, &change.shape)
         };
         // One statement may change a row only once.
         let needs_key = literals.options.mode != Mode::Insert && change.action == Action::Write;
@@ -340,6 +351,7 @@ fn run_length(changes: &[Change]) -> usize {
     let mut continues = |change| {
         let change: &Change = change;
         !matches!(change.action, Action::Truncate | Action::Move | Action::Rekey)
+            && !change.leaves_parent
             && change.has_table_and_key_of(&changes[0])
             && (change.action == Action::Delete || Arc::ptr_eq(written.get_or_insert(&change.shape), &change.shape))
     };

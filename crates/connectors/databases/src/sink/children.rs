@@ -5,6 +5,9 @@
 //! A sink marks each table that it feeds from such a log, before it writes the first row. A change then waits while its
 //! cascade would reach a row of a marked table. Cascades into other tables run, because no record replaces them.
 //!
+//! MySQL's log lacks the cascaded changes, so its copy relies on the target's cascades, and no change can wait for others.
+//! If such a cascade has overtaken the move of a row, that move finds no row, and is refused.
+//!
 //! The marks are rows in the table of offsets, so that all tasks and connectors see them.
 
 use super::name::TableName;
@@ -26,6 +29,8 @@ pub(super) struct TableFamily {
     pub(super) full_name: String,
     pub(super) is_marked_here: Arc<AtomicBool>,
     pub(super) children: Vec<ChildTable>,
+    /// The columns of the table's own foreign keys. They are read only if the table has children.
+    pub(super) references: Vec<ReferenceColumn>,
     /// Counts the marks that children have got since they were read.
     pub(super) new_marks_query: Option<String>,
 }
@@ -41,6 +46,12 @@ pub(super) struct ChildTable {
     pub(super) on_update: ReferentialAction,
     was_marked: bool,
     is_marked_here: Arc<AtomicBool>,
+}
+
+pub(super) struct ReferenceColumn {
+    pub(super) name: String,
+    pub(super) is_nullable: bool,
+    pub(super) on_delete: ReferentialAction,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -87,9 +98,9 @@ impl TableFamily {
         marks: &FeedMarks,
         claim: Option<&Claim>,
     ) -> Result<TableFamily, Failure> {
-        let query = match session.dialect() {
-            Dialect::Postgres => postgres_query(sql_name),
-            Dialect::MySql => mysql_query(name),
+        let [query, references] = match session.dialect() {
+            Dialect::Postgres => postgres_queries(sql_name),
+            Dialect::MySql => mysql_queries(name),
         };
         let mut family = TableFamily::default();
         let mut unmarked = Vec::new();
@@ -110,9 +121,24 @@ impl TableFamily {
                 family.children.push(child);
             }
         }
+        if !family.children.is_empty() {
+            let column = |[name, nullable, rule]: [String; 3]| ReferenceColumn {
+                name,
+                is_nullable: nullable == "YES",
+                on_delete: ReferentialAction::named(&rule),
+            };
+            family.references = session.texts(&references).await?.into_iter().map(column).collect();
+        }
         let unmarked = Vec::from_iter(unmarked.iter().map(String::as_str));
         family.new_marks_query = claim.filter(|_| !unmarked.is_empty()).map(|claim| claim.count_marks(&unmarked));
         Ok(family)
+    }
+
+    /// Returns the columns through which a cascade can delete a row, and then go on to the row's children.
+    pub(super) fn relaying_columns(&self) -> impl Iterator<Item = &str> {
+        let relays = self.children.iter().any(|child| child.on_delete.changes_rows());
+        let columns = self.references.iter().filter(move |it| relays && it.on_delete == ReferentialAction::Cascade);
+        columns.map(|column| column.name.as_str())
     }
 
     /// Returns whether a delete can change rows of a table that has no mark.
@@ -129,14 +155,14 @@ async fn is_readable(session: &mut Session, table: &str) -> Result<bool, Failure
     }
 }
 
-/// Each query has a row with the table's own full name, and one for each foreign key.
-/// The copies that PostgreSQL makes of a foreign key for partitions are left out.
-fn postgres_query(table: &str) -> String {
+/// The first query has a row with the table's own full name, and one for each child. The second has the references.
+/// The copies that PostgreSQL makes of a child's foreign key for partitions are left out.
+fn postgres_queries(table: &str) -> [String; 2] {
     let table = format!("to_regclass({})", Dialect::Postgres.literal(table));
     let name = |id: &str| format!("(pg_identify_object('pg_class'::regclass, {id}, 0)).identity");
     let root = |id: &str| name(&format!("COALESCE(pg_partition_root({id})::oid, {id}::oid)"));
     let own = format!("(SELECT relid::oid FROM pg_partition_tree({table}) UNION SELECT {table}::oid)");
-    format!(
+    let children = format!(
         "SELECT {}, '', '', '', '' UNION ALL SELECT {}, {}, \
            (SELECT string_agg(format('c.%I = t.%I', c.attname, t.attname), ' AND ') FROM unnest(conkey, confkey) k(c, t) \
             JOIN pg_attribute c ON (c.attrelid, c.attnum) = (conrelid, k.c) \
@@ -146,22 +172,36 @@ fn postgres_query(table: &str) -> String {
         root(&table),
         root("conrelid"),
         name("conrelid")
-    )
+    );
+    let references = format!(
+        "SELECT DISTINCT attname, CASE WHEN attnotnull THEN 'NO' ELSE 'YES' END, confdeltype::text FROM pg_constraint \
+         JOIN pg_attribute ON attrelid = conrelid AND attnum = ANY(conkey) \
+         WHERE conrelid = {table} AND contype = 'f' AND attgenerated = ''"
+    );
+    [children, references]
 }
 
-fn mysql_query(name: &TableName) -> String {
+/// MariaDB hides the rules from a user without a privilege on the database. A hidden rule may be a cascade.
+fn mysql_queries(name: &TableName) -> [String; 2] {
     let [database, table] = name.mysql_literals();
     let quoted = |column: &str| format!("'`', REPLACE({column}, '`', '``'), '`'");
     let name = format!("CONCAT({}, '.', {})", quoted("k.TABLE_SCHEMA"), quoted("k.TABLE_NAME"));
-    format!(
-        "SELECT {name}, '', '', '', '' FROM information_schema.TABLES k \
-         WHERE TABLE_SCHEMA = {database} AND TABLE_NAME = {table}; \
-         SELECT {name}, {name}, GROUP_CONCAT('c.', {}, ' = t.', {} SEPARATOR ' AND '), DELETE_RULE, UPDATE_RULE \
-         FROM information_schema.KEY_COLUMN_USAGE k JOIN information_schema.REFERENTIAL_CONSTRAINTS r \
-           USING (CONSTRAINT_SCHEMA, CONSTRAINT_NAME, TABLE_NAME) \
-         WHERE k.REFERENCED_TABLE_SCHEMA = {database} AND k.REFERENCED_TABLE_NAME = {table} \
+    let keys = "information_schema.KEY_COLUMN_USAGE k LEFT JOIN information_schema.REFERENTIAL_CONSTRAINTS r \
+        USING (CONSTRAINT_SCHEMA, CONSTRAINT_NAME, TABLE_NAME)";
+    let [on_delete, on_update] = ["DELETE", "UPDATE"].map(|verb| format!("COALESCE({verb}_RULE, 'CASCADE')"));
+    let is_table = format!("TABLE_SCHEMA = {database} AND TABLE_NAME = {table}");
+    let children = format!(
+        "SELECT {name}, '', '', '', '' FROM information_schema.TABLES k WHERE {is_table}; \
+         SELECT {name}, {name}, GROUP_CONCAT('c.', {}, ' = t.', {} SEPARATOR ' AND '), {on_delete}, {on_update} \
+         FROM {keys} WHERE k.REFERENCED_TABLE_SCHEMA = {database} AND k.REFERENCED_TABLE_NAME = {table} \
          GROUP BY k.TABLE_SCHEMA, k.TABLE_NAME, k.CONSTRAINT_NAME, DELETE_RULE, UPDATE_RULE",
         quoted("COLUMN_NAME"),
         quoted("REFERENCED_COLUMN_NAME")
-    )
+    );
+    let references = format!(
+        "SELECT k.COLUMN_NAME, (SELECT IS_NULLABLE FROM information_schema.COLUMNS c WHERE c.TABLE_SCHEMA = {database} \
+           AND c.TABLE_NAME = {table} AND c.COLUMN_NAME = k.COLUMN_NAME), {on_delete} \
+         FROM {keys} WHERE {is_table} AND k.REFERENCED_TABLE_NAME IS NOT NULL"
+    );
+    [children, references]
 }

@@ -191,6 +191,13 @@ impl<'a> Event<'a> {
         marked_fields(self.record).any(|name| name == wanted.name)
     }
 
+    /// Returns whether the envelope of an update shows that a field has changed.
+    pub(super) fn changes(&self, name: &str) -> bool {
+        let envelope = self.record.value.schema.as_ref().map(|schema| (schema, &self.record.value.value));
+        let rows = envelope.and_then(|envelope| field(envelope, "before").zip(field(envelope, "after")));
+        rows.is_some_and(|(before, after)| field(before, name).is_some_and(|old| Some(old) != field(after, name)))
+    }
+
     fn wanted(&self, options: &Options, field: &Field, origin: Origin) -> Wanted {
         let Field { name, schema } = field;
         let is_debezium = self.lineage != Lineage::Plain;

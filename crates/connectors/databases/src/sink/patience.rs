@@ -54,6 +54,10 @@ impl WriterPatience {
         self.last_offset = records.last().map(|(offset, _)| *offset).or(self.last_offset);
     }
 
+    pub(super) fn is_stalled(&self) -> bool {
+        self.shown.is_some()
+    }
+
     /// Makes the next attempt due.
     pub(super) fn forget_attempt(&mut self) {
         self.attempt = None;

@@ -84,11 +84,11 @@ pub(super) fn displaced_offsets(
 }
 
 impl KeyHistory {
-    /// `before` is None for a create. A create that repeats a row belongs to that row.
+    /// `before` is None for a create. A create that repeats a row belongs to that row, unless it has an old key.
     fn write(&mut self, matcher: RowMatcher<'_>, change: &Change, before: Option<&Data>, after: Data) {
         let is_written = |occupant: &&mut KeyOccupant| match before {
             Some(before) => matcher.is_same(before, &occupant.row),
-            None => RowMatcher { is_whole: true, ..matcher }.is_same(&after, &occupant.row),
+            None => !change.is_key_change && RowMatcher { is_whole: true, ..matcher }.is_same(&after, &occupant.row),
         };
         if let Some(occupant) = self.occupants.iter_mut().rfind(is_written) {
             occupant.row = after;

@@ -5,9 +5,11 @@
 //! - A change can come before the changes that make it valid: a source checks a foreign key at the end of a statement,
 //!   a snapshot has the order of its keys, and other partitions lag. Such a change is postponed, but never behind a
 //!   change that depends on it. It is dropped if a later change of its row replaces it.
+//! - The deletes of rows that refer to each other would wait for ever. So after a while, such a row loses its references.
 
 use super::change::{Action, Change, replaced_offsets};
 use super::literal::Literals;
+use super::patience::WriterPatience;
 use super::settings::Mode;
 use super::statements::{KeyUpdate, Script};
 use super::ties::Tie;
@@ -30,6 +32,8 @@ pub(super) struct RowSieve<'a> {
     refusals: &'a mut Refusals,
     changes: &'a [Change],
     replaced: BTreeSet<i64>,
+    /// Whether a change has been waiting for long.
+    is_stalled: bool,
     /// Whether the last part has failed, so that the next request must undo it.
     has_failed: bool,
     /// The changes that other rows block, in their order.
@@ -47,6 +51,7 @@ impl<'a> RowSieve<'a> {
         literals: Literals<'a>,
         refusals: &'a mut Refusals,
         changes: &'a [Change],
+        patience: &WriterPatience,
     ) -> RowSieve<'a> {
         RowSieve {
             session,
@@ -54,6 +59,7 @@ impl<'a> RowSieve<'a> {
             refusals,
             changes,
             replaced: if literals.options.mode == Mode::Insert { BTreeSet::new() } else { replaced_offsets(changes) },
+            is_stalled: patience.is_stalled(),
             has_failed: false,
             postponed: Vec::new(),
             blocked_rows: BTreeSet::new(),
@@ -160,6 +166,14 @@ impl<'a> RowSieve<'a> {
             && let Some(others) = self.replace_rekey(change, [old, new], &failure).await?
         {
             return Ok(others);
+        }
+        // MySQL's catalogue does not show cycles through other tables.
+        let may_be_in_cycle = self.literals.dialect == Dialect::MySql || change.shape.ties.has(Tie::SelfReference);
+        let is_spared = change.action == Action::Delete && failure.violation == Some(Violation::Cascade);
+        if self.is_stalled && may_be_in_cycle && is_spared && change.has_complete_log {
+            let mut script = self.script();
+            script.add_detach(change);
+            self.run(script).await?;
         }
         let may_pass_later = match failure.violation {
             Some(Violation::ForeignKey | Violation::Cascade) => true,

@@ -107,6 +107,18 @@ impl<'a> Script<'a> {
         self.push(format!("DELETE FROM {table} WHERE {}", others(table)));
     }
 
+    /// Adds the statements that clear the nullable references of a row whose delete waits.
+    pub(super) fn add_detach(&mut self, delete: &Change) {
+        let Shape { table, family, .. } = &*delete.shape;
+        let row = self.condition(delete);
+        for reference in family.references.iter().filter(|reference| reference.is_nullable) {
+            let name = self.dialect.quote(&reference.name);
+            if delete.shape.key().iter().all(|column| column.name != name) {
+                self.push(format!("UPDATE {table} SET {name}=NULL WHERE {row} AND {name} IS NOT NULL"));
+            }
+        }
+    }
+
     /// Adds the checks that these deletes reach no row that they spare.
     fn spare_children(&mut self, deletes: &[&'a Change]) {
         let shape: &'a Shape = &deletes[0].shape;
@@ -140,6 +152,9 @@ impl<'a> Script<'a> {
     fn add(&mut self, rows: &[&'a Change]) {
         let Some(&first) = rows.first() else { return };
         let shape = &*first.shape;
+        if first.leaves_parent {
+            self.count(&[first]);
+        }
         match (first.action, self.options.mode, self.dialect) {
             (Action::Truncate, ..) => self.add_truncate(first, &[]),
             (Action::Delete, ..) if first.has_null_key => {

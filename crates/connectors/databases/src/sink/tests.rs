@@ -156,8 +156,8 @@ fn batch_that_is_reordered_or_deletes_checks_that_its_table_has_no_new_tie() {
     assert_eq!(["1 2:a,b", "1:a,b 1:c,d", "2:a,b 3:a,b"].map(is_checked), [true, true, false]);
 }
 
-#[test]
-fn violation_waits_for_a_bounded_time_unless_it_follows_a_cascade_that_waits() {
+#[tokio::test]
+async fn violation_waits_for_a_bounded_time_unless_it_follows_a_cascade_that_waits() {
     let mut patience = WriterPatience::default();
     let held = [5, 6, 7].map(|offset| (offset, record("1:a,b")));
     let blocked =

@@ -8,6 +8,9 @@ use std::collections::BTreeSet;
 
 const NO_OLD_ROW: &str = "the row has got a new key and lacks an unchanged large value, which no old row supplies. \
     That needs delete.enabled=true and a topic with one partition, or REPLICA IDENTITY FULL or binlog_row_image=FULL at the source";
+const NO_MOVED_ROW: &str = "the row gets another parent, but the table lacks it. The delete of its old parent may have come \
+    first from another partition, and cascaded to the row and its children. Copy those rows from the source. \
+    To prevent this, send the changes of these tables through one topic with one partition";
 
 /// Why a transaction has not committed.
 pub(super) enum Setback {
@@ -121,7 +124,8 @@ pub(super) async fn apply(session: &mut Session, script: &Script<'_>) -> Result<
                 ResultCheck::NoChildren { child } if result != "0" => {
                     let message = format!(
                         "the change would cascade to rows of {child}, which the source has not changed in that way so far. \
-                         If no record changes those rows, update or delete them, or drop the foreign key in the target"
+                         Let the sink of that table catch up. If no record changes those rows, update or delete them, \
+                         or drop the foreign key in the target"
                     );
                     return Err(violated(Violation::Cascade, message));
                 }
@@ -139,11 +143,12 @@ fn violated(violation: Violation, message: String) -> Setback {
     failure.into()
 }
 
-/// Reports the rows that patches have not met. Returns the rejection if the first change is a move.
+/// Reports the rows that patches have not met. Returns the rejection if the first change needs its row.
 fn report_missing(first: &Change, missing: usize) -> Option<Rejection> {
     let Change { offset, shape, .. } = first;
-    if missing > 0 && first.action == Action::Move {
-        return Some(Rejection::bad(*offset, format!("table {}: {NO_OLD_ROW}", shape.table)));
+    if missing > 0 && (first.action == Action::Move || first.leaves_parent) {
+        let why = if first.leaves_parent { NO_MOVED_ROW } else { NO_OLD_ROW };
+        return Some(Rejection::bad(*offset, format!("table {}: {why}", shape.table)));
     }
     if missing > 0 {
         // An update can overtake its row in a snapshot by signal, which then brings the whole row.

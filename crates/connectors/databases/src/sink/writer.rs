@@ -369,7 +369,8 @@ impl TableWriter {
         }
         let mut session = target.pool.lease(permit).await?;
         let mut shape = table.prepare(&mut session, event.operation).await?;
-        if let Some(shape) = &mut shape {
+        // If the catalogue cannot be read, the ties have warned of that.
+        if let Some(shape) = shape.as_mut().filter(|shape| shape.ties.version.is_some()) {
             let claim = self.claim.as_ref();
             shape.family = TableFamily::read(&mut session, &table.parts, &table.name, &target.marks, claim).await?;
         }
@@ -423,7 +424,8 @@ impl TableWriter {
             Care::Sifting => {
                 let lock = self.advance(self.claim.as_ref().map(|claim| &claim.stored));
                 OnePartition.begin(session, lock.as_deref().as_slice()).await?;
-                leftovers = RowSieve::new(session, self.target.literals(), progress.refusals, changes).sift().await?;
+                let sieve = RowSieve::new(session, self.target.literals(), progress.refusals, changes, &self.patience);
+                leftovers = sieve.sift().await?;
                 if let Some(advance) = advance(progress, &leftovers.offsets) {
                     session.texts::<1>(&advance).await?;
                 }
