@@ -75,6 +75,22 @@ def delete_waits_for_the_connector_of_its_children(bench: Bench) -> None:
     assert bench.sql("select * from ottla_connect_offsets where topic like '% %'") == []
 
 
+def first_record_of_a_restored_table_precedes_each_cascade(bench: Bench) -> None:
+    """A dump has filled the tables, so `desks` has no mark when the second room is deleted."""
+    bench.sql("create table rooms (id int primary key, parent int); insert into rooms values (1, 0), (2, 0), (3, 0)")
+    _child(bench, "desks", "rooms", "(1, 2)")
+    _child(bench, "pens", "desks", "(1, 1)")
+    send(bench, "rooms", ((1, 0), None))
+    bench.node.tool("topics", "--create", "--topic", f"{bench.prefix}desks")
+    for table in ("desks", "rooms"):
+        bench.sink(table, UPSERT)
+    bench.wait_for_rows("select id from rooms order by id", [(2,), (3,)])
+    send(bench, "rooms", ((2, 0), None))
+    send(bench, "desks", ((1, 2), (1, 3)))
+    bench.wait_for_rows("select id from rooms", [(3,)])
+    assert bench.sql("select * from desks union all select * from pens order by parent") == [(1, 1), (1, 3)]
+
+
 def truncate_keeps_the_children_of_reloaded_rows(bench: Bench) -> None:
     bench.sql("create table lists (id int primary key, parent int); insert into lists values (1, 0), (2, 0)")
     _child(bench, "entries", "lists", "(1, 2)")
@@ -181,5 +197,5 @@ STORIES = [
     delete_waits_for_the_connector_of_its_children, truncate_keeps_the_children_of_reloaded_rows, binlog_relies_on_the_cascades_of_the_target,
     move_that_a_cascade_of_the_binlog_has_overtaken_is_refused, rows_that_refer_to_each_other_are_deleted,
     rows_that_share_a_key_in_debeziums_records_all_stay, key_that_cannot_be_updated_changes_without_a_cascade,
-    held_orphan_becomes_a_dead_letter_without_a_restart,
+    held_orphan_becomes_a_dead_letter_without_a_restart, first_record_of_a_restored_table_precedes_each_cascade,
 ]

@@ -45,6 +45,8 @@ pub(super) struct ChildTable {
     pub(super) on_delete: ReferentialAction,
     pub(super) on_update: ReferentialAction,
     was_marked: bool,
+    /// Whether it had rows without a mark. They may come from a dump, and the first record of the table may be on its way.
+    had_unmarked_rows: bool,
     is_marked_here: Arc<AtomicBool>,
 }
 
@@ -115,11 +117,21 @@ impl TableFamily {
                 None => false,
             };
             let [on_delete, on_update] = [on_delete, on_update].map(|name| ReferentialAction::named(&name));
-            let child = ChildTable { full_name, table, join, on_delete, on_update, was_marked, is_marked_here };
-            unmarked.extend((!was_marked).then(|| child.full_name.clone()));
-            if child.is_fed() || is_readable(session, &child.table).await? {
-                family.children.push(child);
-            }
+            unmarked.extend((!was_marked).then(|| full_name.clone()));
+            let is_fed = was_marked || is_marked_here.load(SeqCst);
+            let Some(had_unmarked_rows) = (if is_fed { Some(false) } else { has_rows(session, &table).await? }) else {
+                continue;
+            };
+            family.children.push(ChildTable {
+                full_name,
+                table,
+                join,
+                on_delete,
+                on_update,
+                was_marked,
+                had_unmarked_rows,
+                is_marked_here,
+            });
         }
         if !family.children.is_empty() {
             let column = |[name, nullable, rule]: [String; 3]| ReferenceColumn {
@@ -143,14 +155,15 @@ impl TableFamily {
 
     /// Returns whether a delete can change rows of a table that has no mark.
     pub(super) fn reaches_unfed_rows(&self) -> bool {
-        self.children.iter().any(|child| child.on_delete.changes_rows() && !child.is_fed())
+        self.children.iter().any(|child| child.on_delete.changes_rows() && child.had_unmarked_rows && !child.is_fed())
     }
 }
 
-async fn is_readable(session: &mut Session, table: &str) -> Result<bool, Failure> {
-    match session.execute(&format!("SELECT 1 FROM {table} LIMIT 0")).await {
-        Ok(_) => Ok(true),
-        Err(failure) if failure.cause == Cause::Privilege => Ok(false),
+/// Returns None if the user may not read the table.
+async fn has_rows(session: &mut Session, table: &str) -> Result<Option<bool>, Failure> {
+    match session.texts::<1>(&format!("SELECT 1 FROM {table} LIMIT 1")).await {
+        Ok(rows) => Ok(Some(!rows.is_empty())),
+        Err(failure) if failure.cause == Cause::Privilege => Ok(None),
         Err(failure) => Err(failure),
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! - The delete of a changed key waits for the create of the new key, so that both become one update.
 //! - A transaction in which two rows may have one key waits for its end.
+//! - A cascade into rows of a table without a mark waits briefly for the first record of that table.
 //! - A change that violates a constraint waits for the records that end the violation, and is rejected after a while.
 //! - A change whose cascade would reach rows that have records of their own waits without a limit. It is no bad record.
 
@@ -32,8 +33,10 @@ pub(super) struct WriterPatience {
     /// The empty batches since the last record.
     quiet_puts: u8,
     last_offset: Option<i64>,
-    /// When the writer has met its first cascade into a table without a mark.
-    first_cascade: Option<Monotonic>,
+    /// Since when cascades into tables without a mark wait, and the last offset that the writer had by then.
+    doubt: Option<(Monotonic, i64)>,
+    /// The cascades up to this offset have waited for marks.
+    doubted_offset: Option<i64>,
     /// The time of the last attempt, and the number of records that it has left.
     attempt: Option<(Monotonic, usize)>,
     /// Since when each change is blocked, by its offset.
@@ -92,12 +95,17 @@ impl WriterPatience {
 
     /// Returns the offset of a cascade that waits for marks. The writer of a child table may be about to set its first.
     pub(super) fn doubtful_start(&mut self, now: Monotonic, changes: &[Change]) -> Option<i64> {
+        if let Some((_, offset)) = self.doubt.take_if(|(since, _)| now - *since >= SHORT_WAIT) {
+            self.doubted_offset = Some(offset);
+        }
         let first = changes.iter().find(|change| {
             matches!(change.action, Action::Delete | Action::Truncate)
+                && Some(change.offset) > self.doubted_offset
                 && change.has_complete_log
                 && change.shape.family.reaches_unfed_rows()
         })?;
-        (now - *self.first_cascade.get_or_insert(now) < SHORT_WAIT).then_some(first.offset)
+        self.doubt = self.doubt.or(Some((now, changes.last()?.offset)));
+        Some(first.offset)
     }
 
     /// Notes what an attempt has left. Returns the rejections of the changes that have waited long enough.
