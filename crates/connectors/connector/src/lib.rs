@@ -9,6 +9,8 @@
 
 mod author;
 #[doc(hidden)]
+pub mod changes;
+#[doc(hidden)]
 pub mod class;
 #[doc(hidden)]
 pub mod context;

@@ -2,15 +2,10 @@
 
 use crate::connection::hex;
 use md5::{Digest, Md5};
+pub(crate) use ottla_connector::changes::{NEW_KEY, OLD_KEY, UNAVAILABLE};
 
-/// A header of this name and a field's name says that the field lacks its value, although it holds no placeholder.
-pub(crate) const UNAVAILABLE: &str = "__ottla.unavailable.";
 /// This parameter marks the schema of a column that only snapshots have, because the log omits it.
 pub(crate) const SNAPSHOT_ONLY: &str = "__ottla.snapshot.only";
-/// The header with the new key on the delete of a row whose key has changed.
-pub(crate) const NEW_KEY: &str = "__debezium.newkey";
-/// The header with the old key on the create that follows that delete.
-pub(crate) const OLD_KEY: &str = "__debezium.oldkey";
 
 /// Returns the placeholder in an array of UUIDs: the UUID of version 3 that Java makes of these bytes.
 pub(crate) fn placeholder_uuid(placeholder: &[u8]) -> String {

@@ -1,17 +1,8 @@
 //! Debezium's envelopes.
 
-use super::Refusal;
+use super::{Input, Refusal};
 use crate::columns::{Item, Tape};
-
-/// What stands for a large value that an update has not changed.
-const PLACEHOLDER: &[u8] = b"__debezium_unavailable_value";
-/// The same in Base64, as a JSON object for `hstore`, and as a UUID in text and in bytes.
-const OTHER_PLACEHOLDERS: [&[u8]; 4] = [
-    b"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==",
-    br#"{"__debezium_unavailable_value":"__debezium_unavailable_value"}"#,
-    b"b68a35a7-17ad-35b3-af2a-ae46edb4545a",
-    b"\xb6\x8a\x35\xa7\x17\xad\x35\xb3\xaf\x2a\xae\x46\xed\xb4\x54\x5a",
-];
+use ottla_connector::changes::{ChangeKind, ChangeValue, unavailable_field};
 
 /// What a record does to an upsert table.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -22,31 +13,36 @@ pub(crate) enum Action {
     Truncate,
 }
 
+#[derive(Clone, Copy)]
+struct TapeValue<'a> {
+    tape: &'a Tape,
+    at: usize,
+}
+
 pub(super) fn is_envelope(tape: &Tape, root: usize) -> bool {
-    let has = |name| tape.member(root, name).is_some();
-    operation(tape, root).is_some_and(|letter| has("source") && (letter == b't' || has("after") || has("before")))
+    change_kind(tape, root).is_some()
 }
 
 pub(super) fn is_truncate(tape: &Tape, root: usize) -> bool {
-    operation(tape, root) == Some(b't') && is_envelope(tape, root)
+    change_kind(tape, root) == Some(ChangeKind::Truncate)
 }
 
-fn operation(tape: &Tape, root: usize) -> Option<u8> {
-    match tape.text(tape.member(root, "op")?)? {
-        [letter @ (b'c' | b'r' | b'u' | b'd' | b't')] => Some(*letter),
-        _ => None,
-    }
+/// Returns None for a value that is no envelope.
+fn change_kind(tape: &Tape, root: usize) -> Option<ChangeKind> {
+    let has = |name| tape.member(root, name).is_some();
+    let kind = ChangeKind::of(tape.text(tape.member(root, "op")?)?)?;
+    (has("source") && (kind == ChangeKind::Truncate || has("after") || has("before"))).then_some(kind)
 }
 
 impl Action {
     /// Returns the action of a value, or of a tombstone.
     pub(crate) fn of(tape: &mut Tape, root: Option<usize>) -> Result<Action, Refusal> {
         let Some(root) = root else { return Ok(Action::Delete) };
-        match operation(tape, root).filter(|_| is_envelope(tape, root)) {
+        match change_kind(tape, root) {
             None => Ok(Action::Put(root)),
-            Some(b'd') => Ok(Action::Delete),
-            Some(b't') => Ok(Action::Truncate),
-            Some(_) => {
+            Some(ChangeKind::Delete) => Ok(Action::Delete),
+            Some(ChangeKind::Truncate) => Ok(Action::Truncate),
+            Some(ChangeKind::Put) => {
                 let after = tape.member(root, "after");
                 // The connector for MongoDB sends the document as JSON text.
                 let text = after.and_then(|after| tape.text(after)).map(<[u8]>::to_vec);
@@ -58,19 +54,24 @@ impl Action {
     }
 }
 
-/// Returns the names of the fields of a row that stand for their former values.
-pub(crate) fn placeholders(tape: &Tape, row: usize) -> impl Iterator<Item = &[u8]> {
-    let is_text = |at| tape.text(at).is_some_and(|text| text == PLACEHOLDER || OTHER_PLACEHOLDERS.contains(&text));
-    let number = |at| match tape.item(at) {
-        Item::Whole(_, whole) | Item::Integer(whole) => Some(whole),
-        _ => None,
-    };
-    let is_placeholder = move |at: &usize| match tape.item(*at) {
-        Item::List | Item::Map | Item::Struct => {
-            let has_only_texts = tape.parts(*at).next().is_some() && tape.parts(*at).all(is_text);
-            has_only_texts || tape.parts(*at).map(number).eq(PLACEHOLDER.iter().map(|byte| Some(i64::from(*byte))))
-        }
-        _ => is_text(*at),
-    };
-    tape.parts(row).filter(is_placeholder).map(|at| tape.name(at))
+impl ChangeValue for TapeValue<'_> {
+    fn text(&self) -> Option<&[u8]> {
+        self.tape.text(self.at)
+    }
+
+    fn integer(self) -> Option<i64> {
+        if let Item::Whole(_, whole) | Item::Integer(whole) = self.tape.item(self.at) { Some(whole) } else { None }
+    }
+
+    fn parts(self) -> impl Iterator<Item = Self> {
+        self.tape.parts(self.at).map(move |at| TapeValue { at, ..self })
+    }
+}
+
+/// Returns the names of the fields of a record's row that stand for their former values.
+pub(crate) fn placeholders(tape: &Tape, row: usize, record: &Input<'_>) -> Vec<Vec<u8>> {
+    let headers = || record.headers.iter().flat_map(|headers| headers.iter());
+    let is_marked = |at: usize| headers().any(|header| unavailable_field(header.key) == Some(tape.name(at)));
+    let fields = tape.parts(row).filter(|at| TapeValue { tape, at: *at }.is_placeholder() || is_marked(*at));
+    fields.map(|at| tape.name(at).to_vec()).collect()
 }

@@ -280,7 +280,7 @@ impl<'a> Writer<'a> {
             (_, Some(key)) if self.upserts.is_outdated(key, origin) => {}
             (Action::Delete, Some(key)) => self.upserts.delete(key, origin),
             (Action::Put(value), Some(key)) => {
-                let unchanged = placeholders(&self.tape, value).map(<[u8]>::to_vec).collect();
+                let unchanged = placeholders(&self.tape, value, record);
                 let row = self.shape(value)?;
                 self.upserts.put(key, origin, unchanged);
                 return Ok(Some(row));
