@@ -8,6 +8,8 @@ use crate::{Done, Fault};
 use ottla_connector::plugin::{ApplicationTask, KeyLocator, RecordCounts, TaskObserver};
 use ottla_host::{BoxFuture, CollectTree};
 use std::sync::Weak;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 /// The default of `ottla.state.memory.bytes` is this part of the process's memory, which a broker may share.
 const MEMORY_PART: usize = 8;
@@ -43,6 +45,10 @@ impl TaskObserver for Attempt<'_> {
         counts.errors.add(skipped);
         counts.skipped.add(skipped);
         counts.dropped.add(dropped);
+    }
+
+    fn behind(&self, age: Duration) {
+        self.counts().behind_ms.store(age.as_millis().try_into().unwrap_or(u64::MAX), Relaxed);
     }
 
     fn serve(&self, locator: Weak<dyn KeyLocator>) {

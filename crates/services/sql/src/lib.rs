@@ -37,7 +37,7 @@ pub use session::{
     SqlSession, TopicProtection,
 };
 pub use settings::SETTINGS;
-pub use stored::{CONNECTOR_CLASS, connector};
+pub use stored::{CONNECTOR_CLASS, connector, is_connector_of};
 pub use syntax::{Statement, is_complete, parse, parse_with};
 pub use testing::{TestOutcome, TestRunner};
 pub use topology::ColumnMasks;

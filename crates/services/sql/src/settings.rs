@@ -47,6 +47,9 @@ pub(crate) const CACHE: Setting = Setting::new("statestore.cache.max.bytes", Kin
 pub(crate) const MEMORY: Setting = Setting::new("select.memory.max.bytes", Kind::Long, "1073741824")
     .valid(Valid::AtLeast(1))
     .doc("Memory for the groups, joins and rows of a bare `SELECT`.");
+pub(crate) const STALE_ROWS: Setting = Setting::new("select.stale.rows", Kind::String, "warn")
+    .valid(Valid::OneOfAnyCase(&["warn", "fail"]))
+    .doc("What a bare `SELECT` does if it reads a view or a stored table that has failed, is paused or is behind.");
 pub(crate) const NULLS: Setting = Setting::new("null.semantics", Kind::String, "standard")
     .valid(Valid::OneOf(&["standard", "ksqldb"]))
     .doc("With `ksqldb`, a comparison with `NULL` is false, `||` skips `NULL`, and the sum and the mean of no values are 0.");
@@ -71,7 +74,7 @@ pub(crate) const TOPIC_PREFIX: Setting = Setting::new("ksql.output.topic.name.pr
     .doc("Text before the name of a result's topic, unless `KAFKA_TOPIC` names it.");
 
 /// The settings of a session.
-pub const SETTINGS: [Setting; 22] = [
+pub const SETTINGS: [Setting; 23] = [
     OFFSET_RESET,
     TOLERANCE,
     DEAD_LETTERS,
@@ -86,6 +89,7 @@ pub const SETTINGS: [Setting; 22] = [
     COMMIT_INTERVAL,
     CACHE,
     MEMORY,
+    STALE_ROWS,
     NULLS,
     DISTINCT_STATE,
     SUM_TYPE,

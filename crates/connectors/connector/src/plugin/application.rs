@@ -5,6 +5,7 @@ use ottla_client::Client;
 use ottla_host::BoxFuture;
 use serde_json::Value as Json;
 use std::sync::Weak;
+use std::time::Duration;
 
 /// An open connector whose tasks have their own clients.
 pub trait Application: Send + Sync {
@@ -66,6 +67,9 @@ pub trait TaskObserver: Send + Sync {
 
     /// Adds to the metrics of the task.
     fn count(&self, counts: RecordCounts);
+
+    /// Sets for how long the oldest unprocessed record has waited.
+    fn behind(&self, _age: Duration) {}
 
     /// Serves the locations of keys for as long as the locator exists. By default, it serves none, and readers scan the topic.
     fn serve(&self, _locator: Weak<dyn KeyLocator>) {}

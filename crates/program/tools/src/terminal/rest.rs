@@ -42,6 +42,13 @@ impl RestServer<'_> {
         self.runtime.block_on(self.exchange(method, target, body))
     }
 
+    /// Returns the JSON of a `GET` that succeeds within a time.
+    pub(super) fn peek(&self, target: &str, timeout: Duration) -> Option<Value> {
+        let host = self.runtime.host();
+        let reply = self.runtime.block_on(host.within(timeout, self.exchange(Method::GET, target, None)))?;
+        self.accepted(reply.ok()?).ok()
+    }
+
     /// Reads many targets side by side, and returns the JSON of each.
     pub(super) fn get_each(&self, targets: &[String]) -> Vec<Result<Value, Failure>> {
         let replies =

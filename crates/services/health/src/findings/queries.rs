@@ -59,7 +59,8 @@ pub(super) fn waiting(facts: &Facts, findings: &mut Vec<Finding>) {
             || positions.any(|it| it.behind_ms >= Some(WAIT_MAX_MS))
         {
             let sentence = format!("The query {} holds its results back", facts.query_title(&connector.name));
-            let finding = Finding::new(Kind::QueryWaiting, Severity::Warning, &sentence, note, SHOW_QUERIES);
+            let note = facts.queries.iter().flatten().fold(note.clone(), |note, it| note.replace(&it.name, &it.title));
+            let finding = Finding::new(Kind::QueryWaiting, Severity::Warning, &sentence, &note, SHOW_QUERIES);
             findings.push(Finding { object: Object::Job(connector.name.clone()), ..finding });
         }
     }

@@ -5,7 +5,7 @@ use crate::error::{NO_LOGIN, RestError, TOO_MANY, UNAVAILABLE};
 use crate::request::{Answer, Call, Outcome};
 use ottla_host::Host;
 use ottla_net::http::{Method, Sink, StatusCode, disconnected, response, streamed};
-use ottla_sql::{ConnectApi, GateError, QueryTimeout, SqlEndpoints, SqlSession, Value, parse_with};
+use ottla_sql::{ConnectApi, GateError, QueryTimeout, SqlEndpoints, SqlSession, Statement, Value, parse_with};
 use serde_json::Value as Json;
 use std::io;
 use std::time::Duration;
@@ -136,7 +136,8 @@ fn execute(
 ) -> Result<(), RestError> {
     let refused = |error: ottla_sql::SqlError| RestError::bad(error.in_script(text));
     match &parse_with(text, parameters).map_err(refused)?[..] {
-        [select] if select.is_select() => {
+        [rules @ .., select] if select.is_select() && rules.iter().all(Statement::is_rule_for_stale_rows) => {
+            rules.iter().try_for_each(|rule| session.execute(rule, lines)).map_err(refused)?;
             lines.is_following = select.is_following();
             session.execute(select, lines).map_err(refused)
         }

@@ -10,15 +10,12 @@ use crate::finite::QuerySources;
 use crate::formats::{RecordFormat, SchemaStore};
 use crate::plan::{GapRule, Purpose, QueryPlan, check_running, plan_by};
 use crate::settings::{HISTORY, JOIN_WAIT, QuerySettings, SUM_TYPE};
-use crate::stored::{NEWEST_VERSION, QueryChains, SourceOrigin, StoredQuery, TableHistories};
+use crate::stored::{NEWEST_VERSION, QueryChains, SourceOrigin, StoredQuery, TableHistories, connector_prefix};
 use crate::syntax::Statement;
 use crate::syntax::tree::{CreateRelation, DropRelation, Identifier, IfExists, RelationKind, Select, TypeSyntax};
 use crate::types::{NamedTypes, SqlType, TimeRules};
 use ottla_client::data::Part;
 use std::hash::{BuildHasher, RandomState};
-
-/// The most characters of a relation's name in that of its query. The names of internal topics are longer still.
-const NAME_CHARS_MAX: usize = 100;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct TopicShape {
@@ -377,14 +374,12 @@ impl Definer<'_> {
         if dead_letters == target.topic {
             return Err(select.span.error(format!("{dead_letters} cannot have both the results and the dead letters")));
         }
-        let plain = |letter: char| if letter.is_ascii_alphanumeric() { letter.to_ascii_lowercase() } else { '-' };
-        let stem: String = target.name.chars().map(plain).take(NAME_CHARS_MAX).collect();
         let mut settings = self.settings.clone();
         if statement.is_joined_later && !settings.is_set(&HISTORY) {
             settings.set(HISTORY.name, Some("true"))?;
         }
         Ok(StoredQuery {
-            name: format!("sql-{stem}-{:08x}", RandomState::new().hash_one(0) as u32),
+            name: format!("{}{:08x}", connector_prefix(&target.name), RandomState::new().hash_one(0) as u32),
             text: statement.part(select.span).to_owned(),
             select: select.clone(),
             sources,

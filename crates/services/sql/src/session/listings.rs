@@ -5,12 +5,12 @@ use super::workers::ConnectorState;
 use crate::bare::{ResultSink, list, text};
 use crate::catalog::Relation;
 use crate::define::{CatalogEntry, Definer, SqlCatalog};
-use crate::error::{Checked, SqlError, suggestion};
+use crate::error::{Checked, Span, SqlError, suggestion};
 use crate::functions::{SUBJECTS, SqlFunction};
 use crate::plan::{Purpose, reachable_columns};
 use crate::settings::SETTINGS;
 use crate::stored::{StoredQuery, group_of};
-use crate::syntax::tree::{Identifier, ShowSubject};
+use crate::syntax::tree::{Identifier, Select, SelectItem, ShowSubject, SortOrder, Term, TermForm};
 use crate::view::ViewClock;
 use ottla_client::admin::Topics;
 use ottla_client::{Lag, Wait};
@@ -36,29 +36,39 @@ pub struct QueryStatus {
     pub lag: Option<i64>,
     /// For a materialized view, a line for each operator with the state that it keeps. A view has no picture.
     pub view_plan: Option<String>,
+    /// The `ORDER BY` that sorts `SELECT *` of a view as its statement does, as far as the view has those columns. It may be empty.
+    pub view_order: String,
 }
 
-/// Returns the entries of the queries that a name means: that of a query, that of its result, or `ALL`.
-pub(super) fn queries_named<'a>(catalog: &'a SqlCatalog, name: &Identifier) -> Checked<Vec<&'a CatalogEntry>> {
+/// Returns the entries of the queries that have a name, or else of those whose result has it.
+fn entries_named<'a>(catalog: &'a SqlCatalog, name: &Identifier) -> Vec<&'a CatalogEntry> {
     let all: Vec<(&CatalogEntry, &StoredQuery)> = catalog.queries().collect();
     let mut found = name.matches(all.iter().map(|(_, query)| query.name.as_str()));
     if found.is_empty() {
         found = name.matches(all.iter().map(|(_, query)| query.target.name.as_str()));
     }
-    if found.is_empty() && name.name() == "ALL" {
-        found.extend(0..all.len());
-    } else if found.is_empty() {
-        let hint = suggestion(&name.typed, all.iter().map(|(_, query)| query.target.name.as_str()));
-        return Err(name.span.error(format!("no query has the name {name}, or writes to it{hint}")));
+    found.into_iter().map(|at| all[at].0).collect()
+}
+
+/// Like [`entries_named`], but `ALL` means all queries, and an unknown name is an error.
+pub(super) fn queries_named<'a>(catalog: &'a SqlCatalog, name: &Identifier) -> Checked<Vec<&'a CatalogEntry>> {
+    match entries_named(catalog, name) {
+        found if !found.is_empty() => Ok(found),
+        _ if name.name() == "ALL" => Ok(catalog.queries().map(|(entry, _)| entry).collect()),
+        _ => {
+            let hint = suggestion(&name.typed, catalog.queries().map(|(_, query)| query.target.name.as_str()));
+            Err(name.span.error(format!("no query has the name {name}, or writes to it{hint}")))
+        }
     }
-    Ok(found.into_iter().map(|at| all[at].0).collect())
 }
 
 impl SqlSession {
-    /// Returns all stored queries, or the one with this name.
+    /// Returns all stored queries, or those that a name means: that of a query, or that of its result.
     pub fn queries(&self, name: Option<&str>) -> Result<Vec<QueryStatus>, SqlError> {
         let catalog = self.topics.read_catalog()?.catalog;
-        Ok(self.statuses(catalog.queries().filter(|(_, query)| name.is_none_or(|name| query.name == name))))
+        let name = name.map(|name| Identifier { typed: name.to_owned(), is_quoted: false, span: Span::default() });
+        let entries = name.map_or_else(|| catalog.entries().collect(), |name| entries_named(&catalog, &name));
+        Ok(self.statuses(entries.into_iter().filter_map(|entry| Some((entry, entry.query.as_ref()?)))))
     }
 
     /// Returns the operators of a stored query as an SVG file.
@@ -91,6 +101,7 @@ impl SqlSession {
                 state,
                 lag: self.lag(query),
                 view_plan: view_plan(query),
+                view_order: view_order(&query.select, &query.target),
             }
         };
         queries.map(status).collect()
@@ -189,6 +200,30 @@ fn view_plan(query: &StoredQuery) -> Option<String> {
     Some(format!("write {} by ({key}): keeps each row\n{}", query.target.topic, lines.join("\n")))
 }
 
+fn view_order(select: &Select, view: &Relation) -> String {
+    let names = || view.value.columns.iter().map(|(name, _)| name.as_str());
+    let named = |name: &Identifier| name.as_spelled(names()).position(names());
+    let is_single = |item: &SelectItem| matches!(item, SelectItem::One(..));
+    let has_star = !select.items.iter().all(is_single);
+    let position = |term: &Term| match &term.form {
+        TermForm::Literal(number) => usize::try_from(number.as_i64()?).ok()?.checked_sub(1),
+        TermForm::Column(name) if let Some(at) = named(name) => Some(at),
+        _ => match select.items.iter().position(|item| matches!(item, SelectItem::One(own, _) if own == term)) {
+            Some(at) if select.items[..at].iter().all(is_single) => Some(at),
+            Some(at) if select.items[at..].iter().all(is_single) => names().len().checked_sub(select.items.len() - at),
+            _ if let (TermForm::Dotted(name), true) = (&term.form, has_star) => named(name),
+            _ => None,
+        },
+    };
+    let key = |(term, order): &(Term, SortOrder)| {
+        let direction = if order.is_descending { "DESC" } else { "ASC" };
+        let nulls = if order.has_nulls_first { "FIRST" } else { "LAST" };
+        Some(format!("{} {direction} NULLS {nulls}", position(term)? + 1))
+    };
+    let keys = Vec::from_iter(select.order_by.iter().map_while(key));
+    if keys.is_empty() { String::new() } else { format!("ORDER BY {}", keys.join(", ")) }
+}
+
 pub(super) fn describe(definer: Definer<'_>, name: &Identifier, out: &mut dyn ResultSink) -> Checked<()> {
     let declared = definer.catalog.find(name)?.and_then(|entry| entry.relation.clone());
     let relation = declared.map_or_else(|| definer.source(name, Purpose::Bare), Ok)?;
@@ -203,4 +238,29 @@ pub(super) fn describe_function(name: &Identifier, out: &mut dyn ResultSink) -> 
         function.usages().chain([function.doc.to_owned(), format!("Example: {}", function.example)]).collect();
     out.done(&lines.join("\n"));
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::TestBench;
+
+    #[test]
+    fn order_of_a_view_names_its_columns_by_their_positions() {
+        for (select, order) in [
+            ("SELECT k, SUM(v) AS n FROM s GROUP BY 1 ORDER BY SUM(v) DESC, k", "2 DESC, 1 ASC"),
+            ("SELECT k, v AS n FROM s ORDER BY n, 1 DESC LIMIT 3", "2 ASC, 1 DESC"),
+            ("SELECT *, v + 1 AS n FROM s ORDER BY v + 1, s.v", "3 ASC, 2 ASC"),
+            ("SELECT k FROM s ORDER BY v, k LIMIT 3", ""),
+        ] {
+            let mut bench = TestBench::default();
+            bench.run_all(&format!(
+                "CREATE STREAM s (k INT, v INT) WITH (FORMAT='JSON'); CREATE MATERIALIZED VIEW m AS {select}"
+            ));
+            let (_, query) = bench.catalog.queries().next().unwrap();
+
+            let found = super::view_order(&query.select, &query.target);
+
+            assert_eq!(found.replace("ORDER BY ", "").replace(" NULLS FIRST", "").replace(" NULLS LAST", ""), order);
+        }
+    }
 }

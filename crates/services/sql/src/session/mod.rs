@@ -6,6 +6,7 @@ mod catalog_topic;
 mod changes;
 mod dispatch;
 mod following;
+mod freshness;
 mod gate;
 mod insert;
 mod listings;

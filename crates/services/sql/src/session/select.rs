@@ -91,7 +91,8 @@ impl SqlSession {
         let uses = RefCell::default();
         if select.emit.is_some() {
             let plan = definer.with_gaps(self.first_following_plan(definer, select, &uses)?, select);
-            self.warn_of_views(plan.sources.iter().map(|it| it.relation.clone()).collect(), definer.catalog, out);
+            let sources = Vec::from_iter(plan.sources.iter().map(|it| it.relation.clone()));
+            self.check_freshness(&sources, definer.catalog, out)?;
             return self.follow(select, (plan, uses.take()), &definer.catalog.types(), out);
         }
         let by_key = |key: &SelectedKey| self.key_read(key, definer.catalog);
@@ -103,7 +104,8 @@ impl SqlSession {
         };
         // A subquery can meet a field that no sample has. It runs before the first row is shown.
         let mut planner = self.finite_planner(definer, select, &uses)?;
-        self.warn_of_views(planner.sources().into_iter().map(|(.., source)| source).collect(), definer.catalog, out);
+        let sources = Vec::from_iter(planner.sources().into_iter().map(|(.., source)| source));
+        self.check_freshness(&sources, definer.catalog, out)?;
         loop {
             match run.select(&planner, select, out) {
                 Err(error) if self.topics.search(&NameUses::default(), error.unknown_name)? => {

@@ -4,11 +4,19 @@ use crate::error::{Checked, SqlError};
 use ottla_net::http::{Method, StatusCode, escape};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
+use std::time::Duration;
+
+const PEEK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The REST interface of Connect, called with the login of the session's user.
 pub trait ConnectApi: Send {
     /// Returns the status and the JSON of any response, or why there is none.
     fn send(&self, method: Method, target: &str, body: Option<&Json>) -> Result<(StatusCode, Json), String>;
+
+    /// Returns the JSON of a `GET` that succeeds within a time. A `SELECT` does without it, so by default nothing is sent.
+    fn peek(&self, _target: &str, _timeout: Duration) -> Option<Json> {
+        None
+    }
 }
 
 /// What a connector and its tasks do.
@@ -42,6 +50,12 @@ impl dyn ConnectApi {
                 Err(SqlError::new(format!("Connect refuses: {why}")))
             }
         }
+    }
+
+    /// Returns None unless Connect responds at once, and has the connector.
+    pub(super) fn peek_state(&self, connector: &str) -> Option<String> {
+        let status = self.peek(&format!("/connectors/{}/status", escape(connector)), PEEK_TIMEOUT)?;
+        Some(ConnectorState::of(Some(&status)).state)
     }
 
     pub(super) fn state(&self, connector: &str) -> Checked<ConnectorState> {

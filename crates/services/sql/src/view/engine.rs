@@ -26,7 +26,7 @@ pub(crate) struct ViewEngine<S> {
     pub(crate) rows: ViewRows<S>,
 }
 
-/// The rows that a view leaves out, because an expression fails for them.
+/// The rows that a view leaves out, because they cannot be computed or written.
 #[derive(Clone, PartialEq, Eq, Default, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct FailedRows {
     pub(crate) count: i64,

@@ -1,6 +1,6 @@
 //! Turns the changes of a view's rows into the records of its topic. The state has the last record of each key that the topic has.
 
-use super::operators::{Downstream, Publication, StepEnd, ViewOperator};
+use super::operators::{Downstream, Publication, StepEnd, ViewOperator, count_failure};
 use super::planted::ViewBug;
 use super::state::{DeferredMap, StateCursor, StateMap, ViewState, WeightedRow, damaged, digest};
 use crate::bare::ResultColumn;
@@ -13,6 +13,9 @@ use ottla_connector::{Done, Fault, Value};
 
 /// The longest key that fits into a key of the state.
 const KEY_BYTES_MAX: usize = 60_000;
+
+/// A longer value fits into no record of the changelog.
+const VALUE_BYTES_MAX: usize = 16 << 20;
 
 /// The key of the row of a view that never has more than one.
 const ONLY_ROW: &str = "0";
@@ -95,6 +98,9 @@ impl ResultRows {
         };
         Ok(match bytes.map(Option::unwrap_or_default) {
             [key, _] if key.len() > KEY_BYTES_MAX => Err(bad(format!("its key has more than {KEY_BYTES_MAX} bytes"))),
+            [_, value] if value.len() > VALUE_BYTES_MAX => {
+                Err(bad(format!("it has more than {VALUE_BYTES_MAX} bytes")))
+            }
             parts => Ok(parts),
         })
     }
@@ -147,7 +153,31 @@ impl ResultRows {
     }
 }
 
+/// Returns None in place of a value that is too large for the topic, and counts its row as failed.
+///
+/// The limit can change before the row is retracted. So the state names the keys that were counted.
+fn admitted(key: &[u8], value: Option<Vec<u8>>, state: &mut ViewState) -> Done<Option<Vec<u8>>> {
+    let state_key = || [StateMap::OVERSIZED.prefix(), key].concat();
+    if state.get(StateMap::FAILURES.prefix())?.is_some()
+        && let Some(why) = state.get(&state_key())?.map(|reason| bad(String::from_utf8_lossy(reason)))
+    {
+        count_failure(&why, -1, state)?;
+        state.set(&state_key(), None)?;
+    }
+    let bytes = value.as_ref().map_or(0, |value| key.len() + value.len());
+    let bytes_max = state.store.record_bytes_max(bytes)?;
+    if bytes <= bytes_max {
+        return Ok(value);
+    }
+    let why = bad(format!(
+        "it has more than the {bytes_max} bytes of a record; select less, or raise max.message.bytes of the view's topic and REFRESH the view"
+    ));
+    count_failure(&why, 1, state)?;
+    state.set(&state_key(), Some(why.0.into_bytes())).map(|()| None)
+}
+
 fn publish(key: &[u8], value: Option<Vec<u8>>, state: &mut ViewState) -> Done {
+    let value = admitted(key, value, state)?;
     let state_key = published_key(key);
     if state.get(&state_key)? == value.as_deref() {
         return Ok(());

@@ -56,7 +56,7 @@ enum Command {
 
 #[derive(clap::Args, Debug)]
 struct Named {
-    /// The name of the connector.
+    /// The name of the connector. Except for delete, the name of a view or a stored query will do.
     name: String,
 }
 
@@ -71,7 +71,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         Command::Status(Named { name }) => {
             // The default brokers need not be those of a worker that was named.
             let has_brokers = arguments.bootstrap.names_brokers() || !settings.contains_key(CONNECT_URL);
-            return status(&server, name, has_brokers.then_some(&settings));
+            return status(&server, &connector_of(&server, name)?, has_brokers.then_some(&settings));
         }
         Command::Apply { file, name } => return apply(&server, file, name.as_deref()),
         Command::Pause(connector) => (connector, Method::PUT, "/pause".to_owned(), "Pausing"),
@@ -81,9 +81,29 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         }
         Command::Delete(connector) => (connector, Method::DELETE, String::new(), "Deleted"),
     };
-    server.call(method, &(path(name)? + &action), None)?;
+    // A repeated deletion of a connector must not reach a view of the same name.
+    let name = if method == Method::DELETE { name.clone() } else { connector_of(&server, name)? };
+    server.call(method, &(path(&name)? + &action), None)?;
     output::line(format_args!("{done} the connector {name}."));
     Ok(())
+}
+
+/// Returns the name itself, unless no connector has it and SQL has a query that writes to it.
+fn connector_of(server: &RestServer<'_>, name: &str) -> Result<String, Failure> {
+    if server.send(Method::GET, &format!("{}/status", path(name)?), None)?.status != StatusCode::NOT_FOUND {
+        return Ok(name.to_owned());
+    }
+    let listed = server.call(Method::GET, "/connectors", None).unwrap_or_default();
+    let all = Vec::from_iter(listed.as_array().into_iter().flatten().filter_map(Value::as_str));
+    match Vec::from_iter(all.iter().copied().filter(|connector| ottla_sql::is_connector_of(connector, name)))[..] {
+        [] => Ok(name.to_owned()),
+        // A new connector has no status yet.
+        _ if all.contains(&name) => Ok(name.to_owned()),
+        [only] => Ok(only.to_owned()),
+        ref several => {
+            Err(Failure::new(format!("several queries fit the name {name}; write {}", several.join(" or "))))
+        }
+    }
 }
 
 fn path(name: &str) -> Result<String, Failure> {

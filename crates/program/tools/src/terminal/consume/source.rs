@@ -88,11 +88,13 @@ impl<'a> Source<'a> {
         let describe = |amount: Amount| {
             format!("{} of {} offsets read", count(amount.done.cast_signed()), count(amount.total.cast_signed()))
         };
+        let topic = describe_topic(&fetcher.client, &query.topic)?;
+        let query = Query { topic: topic.name.clone(), ..query };
         Ok(Source {
             arguments,
             progress: Progress::beside_output(describe),
             matcher: fetcher.searches.matcher(&query).map_err(Failure::of)?,
-            topic: describe_topic(&fetcher.client, &query.topic)?,
+            topic,
             fetcher,
             query,
             positions: RefCell::default(),
@@ -335,12 +337,18 @@ impl<'a> Source<'a> {
     }
 }
 
+/// The name may have another case if only one topic fits, because SQL writes the names of its topics in capitals.
 fn describe_topic(client: &Client, name: &str) -> Result<TopicDescription, Failure> {
     match client.admin().describe(Topic::named(name)).wait() {
         Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
-            let others = client.admin().list(Topics::all()).wait()?.into_iter().map(|topic| topic.name);
-            let similar =
-                others.filter(|other| other.to_lowercase().contains(&name.to_lowercase())).min_by_key(String::len);
+            let others = Vec::from_iter(client.admin().list(Topics::all()).wait()?.into_iter().map(|topic| topic.name));
+            if let [only] = Vec::from_iter(others.iter().filter(|other| other.eq_ignore_ascii_case(name)))[..] {
+                return client.admin().describe(Topic::named(only)).wait().map_err(Failure::of);
+            }
+            let similar = others
+                .into_iter()
+                .filter(|other| other.to_lowercase().contains(&name.to_lowercase()))
+                .min_by_key(String::len);
             let advice =
                 similar.map_or("ottla topics --list names all".to_owned(), |other| format!("a similar one is {other}"));
             Err(Failure::new(format!("the topic {name} does not exist; {advice}")))

@@ -13,6 +13,7 @@ use ottla_schema::client::RegistryClient;
 use ottla_sql::{ConnectApi, SqlEndpoints, SqlSession, parse};
 use serde_json::Value;
 use std::sync::Arc;
+use std::time::Duration;
 
 struct NamedWorkers {
     /// Only a statement that needs Connect fails without it.
@@ -20,11 +21,20 @@ struct NamedWorkers {
     runtime: Runtime,
 }
 
+impl NamedWorkers {
+    fn server(&self) -> Result<RestServer<'_>, String> {
+        let nodes = self.nodes.as_ref().map_err(Failure::to_string)?;
+        Ok(RestServer { title: "Connect", option: "--connect", nodes, runtime: &self.runtime })
+    }
+}
+
 impl ConnectApi for NamedWorkers {
     fn send(&self, method: Method, target: &str, body: Option<&Value>) -> Result<(StatusCode, Value), String> {
-        let nodes = self.nodes.as_ref().map_err(Failure::to_string)?;
-        let server = RestServer { title: "Connect", option: "--connect", nodes, runtime: &self.runtime };
-        server.send(method, target, body).map(|reply| (reply.status, reply.body)).map_err(|why| why.to_string())
+        self.server()?.send(method, target, body).map(|reply| (reply.status, reply.body)).map_err(|why| why.to_string())
+    }
+
+    fn peek(&self, target: &str, timeout: Duration) -> Option<Value> {
+        self.server().ok()?.peek(target, timeout)
     }
 }
 

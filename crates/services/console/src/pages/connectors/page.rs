@@ -31,6 +31,8 @@ pub(super) struct Data {
     pub(super) group: Option<Arc<GroupFacts>>,
     pub(super) dead_letters: Option<String>,
     pub(super) may_write: bool,
+    /// The name of the view or stored query that it runs.
+    pub(super) query_title: Option<String>,
 }
 
 pub(crate) fn link(place: &PageAddress, name: &str) -> String {
@@ -80,17 +82,19 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
         group,
         dead_letters,
         may_write: guarded.may_write,
+        query_title: view.query(name).map(|query| query.title.clone()),
     };
     Ok(render(&cx.place, &data).into())
 }
 
 pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let connector = &data.connector;
+    let title = data.query_title.as_ref().unwrap_or(&connector.name);
     let failed = connector.tasks().filter(|task| task.has_failed()).count();
     let body = html! {
         div.title { h1 {
-            (visible(&connector.name)) " "
-            small { (visible(&connector.kind)) " connector, " (counted(connector.tasks().count(), "task")) ", " (state(&connector.state())) (problems(connector))
+            (visible(title)) " "
+            small { @if data.query_title.is_some() { "connector " (visible(&connector.name)) } @else { (visible(&connector.kind)) " connector" } ", " (counted(connector.tasks().count(), "task")) ", " (state(&connector.state())) (problems(connector))
                 @if failed > 0 { span.bad { " with " (counted(failed, "failed task")) } } }
         }
         @if place.may_change && data.may_write { (buttons(place, connector)) } }
@@ -112,7 +116,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
         h2 { "Config" }
         (pairs(["Setting", "Value"], data.config.iter()))
     };
-    Page::new(&connector.name, body)
+    Page::new(title, body)
 }
 
 fn flow(place: &PageAddress, data: &Data) -> Markup {

@@ -57,6 +57,7 @@ fn one_connector(place: &PageAddress) -> Page {
     let offset = |partition| (format!("orders-{partition}"), "8733486".to_owned());
     let positions = vec![Position { lag: Some(5210), behind_ms: Some(42_000), ..Position::default() }];
     let data = page::Data {
+        query_title: None,
         connector: warehouse(),
         config: config.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
         offsets: Ok(vec![offset(0), offset(1)]),

@@ -34,14 +34,18 @@ async fn listed(cx: &PageContext, name: Option<String>) -> Result<Vec<QueryStatu
 
 async fn named(cx: &PageContext) -> Result<QueryStatus, Problem> {
     let name = cx.argument("query");
-    listed(cx, Some(name.to_owned())).await?.pop().ok_or_else(|| Problem::missing(format!("There is no query {name}.")))
+    match <[QueryStatus; 1]>::try_from(listed(cx, Some(name.to_owned())).await?) {
+        Ok([only]) => Ok(only),
+        Err(none) if none.is_empty() => Err(Problem::missing(format!("There is no query {name}."))),
+        Err(_) => Err(Problem::missing(format!("Several queries write to {name}. Choose one of the stored queries."))),
+    }
 }
 
 pub(super) async fn show_one(cx: &PageContext) -> Outcome {
     let query = named(cx).await?;
     let mut rows = Vec::new();
     if query.view_plan.is_some() {
-        let select = format!("SELECT * FROM {} LIMIT {VIEW_ROWS_MAX}", quoted(&query.target));
+        let select = format!("SELECT * FROM {} {} LIMIT {VIEW_ROWS_MAX}", quoted(&query.target), query.view_order);
         cx.audit(&select);
         rows = run_script(cx, select).await?;
     }

@@ -39,5 +39,6 @@ fn sales() -> QueryStatus {
         note: String::new(),
         lag: Some(12),
         view_plan: None,
+        view_order: String::new(),
     }
 }

@@ -21,6 +21,8 @@ use std::time::Duration;
 const STATEMENTS_MAX: usize = 4;
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
+type PendingResponse = mpsc::Receiver<Result<Value, ServiceError>>;
+
 struct ClusterGate(QueryGate);
 
 impl Default for ClusterGate {
@@ -37,8 +39,9 @@ struct GuardedWorkers {
     refusals: [Option<String>; 2],
 }
 
-impl ConnectApi for GuardedWorkers {
-    fn send(&self, method: Method, target: &str, body: Option<&Value>) -> Result<(StatusCode, Value), String> {
+impl GuardedWorkers {
+    /// Sends a request, and returns the receiver of its response.
+    fn start(&self, method: Method, target: &str, body: Option<&Value>) -> Result<PendingResponse, String> {
         self.refusals[usize::from(method != Method::GET)].clone().map_or(Ok(()), Err)?;
         let call = body.cloned().into_iter().fold(Call::new(method, target, &[]), Call::with);
         let (host, cluster) = (self.host.clone(), self.cluster.clone());
@@ -49,7 +52,17 @@ impl ConnectApi for GuardedWorkers {
             }
         };
         self.host.tasks.spawn("SQL request", Box::pin(request));
-        match receiver.recv().map_err(|_| "the console is stopping")? {
+        Ok(receiver)
+    }
+}
+
+impl ConnectApi for GuardedWorkers {
+    fn peek(&self, target: &str, timeout: Duration) -> Option<Value> {
+        self.start(Method::GET, target, None).ok()?.recv_timeout(timeout).ok()?.ok()
+    }
+
+    fn send(&self, method: Method, target: &str, body: Option<&Value>) -> Result<(StatusCode, Value), String> {
+        match self.start(method, target, body)?.recv().map_err(|_| "the console is stopping")? {
             Ok(json) => Ok((StatusCode::OK, json)),
             Err(ServiceError::Missing(text)) => Ok((StatusCode::NOT_FOUND, json!({ "message": text }))),
             Err(ServiceError::Refused(text)) => Ok((StatusCode::BAD_REQUEST, json!({ "message": text }))),

@@ -1,11 +1,12 @@
 //! Runs the task of a view on a thread of its own, and passes its reports on to the worker.
 
-use super::cluster::{StopSignal, ViewCluster};
+use super::cluster::{REQUEST_BYTES_MAX, StopSignal, ViewCluster};
 use super::definition::ViewDefinition;
 use super::recovery::ViewRecovery;
 use super::store::DurableStore;
 use super::task::{ViewReport, ViewTask};
 use crate::formats::SchemaStore;
+use crate::settings::COMMIT_INTERVAL;
 use crate::stored::indexer::start_index;
 use crate::stored::query::StoredQuery;
 use crate::stored::registry::task_schemas;
@@ -13,7 +14,7 @@ use ottla_client::Renewing;
 use ottla_connector::context::Context;
 use ottla_connector::plugin::{Application, ApplicationTask, RecordCounts, TaskObserver};
 use ottla_connector::waits::PATIENCE;
-use ottla_connector::{Done, Fault, Wait, begin_notice, begin_omission, host};
+use ottla_connector::{Done, Fault, Wait, begin_notice, begin_omission, begin_wait, host};
 use ottla_host::{BoxFuture, Host};
 use ottla_streams::KeptRows;
 use std::path::Path;
@@ -27,16 +28,27 @@ const STACK_BYTES: usize = 8 << 20;
 /// The status of a task is a record in a topic, so it changes at most this often.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The time between two checks of a task that does not commit.
+const SILENT_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A step that takes longer is reported.
+const STEP_MAX: Duration = Duration::from_secs(30);
+
 /// The worker's settings replace these. The next task aborts an open transaction at once, so a long timeout delays no reader.
 const PRODUCER_SETTINGS: [(&str, u32); 4] = [
     ("transaction.timeout.ms", 600_000),
     ("linger.ms", 100),
     ("batch.size", 256 << 10),
-    ("max.request.size", 16 << 20),
+    ("max.request.size", REQUEST_BYTES_MAX),
 ];
 
 const CATCHING_UP: &str =
     "It reads the records that its sources had at its start. Its rows change once it has reached their ends.";
+
+const LONG_STEP: &str = "One step has taken more than 30 s, so its rows do not change. A join may give a record too many partners. \
+                         If the brokers are healthy, PAUSE the view, and replace its query.";
+const CLOCK_HELD: &str = "NOW() stands still, because the view has not read all records of its sources. \
+                          Check them for an open transaction, and for a partition without a leader.";
 
 pub(in crate::stored) struct ViewApplication {
     pub(in crate::stored) query: StoredQuery,
@@ -101,11 +113,12 @@ impl ViewApplication {
     /// Returns when the thread has ended.
     async fn report(&self, mut reports: watch::Receiver<ViewReport>, observer: &dyn TaskObserver) {
         let mut last = ViewReport::default();
-        let mut notes: [Option<Wait>; 2] = [None, None];
-        let began = host().clock.monotonic();
-        while reports.changed().await.is_ok() {
+        let mut notes: [Option<Wait>; 4] = Default::default();
+        let host = host();
+        let began = host.clock.monotonic();
+        while !matches!(host.within(SILENT_INTERVAL, reports.changed()).await, Some(Err(_))) {
             let new = reports.borrow_and_update().clone();
-            if !last.is_running {
+            if new.is_running && !last.is_running {
                 observer.running(&self.query.topics());
             }
             if let Some(reason) = new.last_skip.clone().filter(|_| new.skipped > last.skipped) {
@@ -116,18 +129,33 @@ impl ViewApplication {
                 skipped: new.skipped - last.skipped,
                 dropped: 0,
             });
-            let [catching_up, failing] = &mut notes;
-            let is_slow = new.is_catching_up && host().clock.monotonic().since(began) >= PATIENCE;
+            let now_ms = host.clock.wall().0;
+            let age = |since_ms: Option<i64>| {
+                Duration::from_millis(since_ms.map_or(0, |it| now_ms - it).max(0).cast_unsigned())
+            };
+            let [busy, behind, overdue] = [new.busy_since_ms, new.behind_since_ms, new.status.due_ms].map(age);
+            observer.behind(busy.max(behind).max(overdue));
+            let [catching_up, failing, long_step, clock_held] = &mut notes;
+            *long_step = (busy >= STEP_MAX).then(|| long_step.take().unwrap_or_else(|| begin_wait(LONG_STEP)));
+            let is_held = overdue >= PATIENCE + self.commit_interval() && busy < PATIENCE && !new.is_catching_up;
+            *clock_held = is_held.then(|| clock_held.take().unwrap_or_else(|| begin_wait(CLOCK_HELD)));
+            let is_slow = new.is_catching_up && host.clock.monotonic().since(began) >= PATIENCE;
             *catching_up = is_slow.then(|| catching_up.take().unwrap_or_else(|| begin_notice(CATCHING_UP)));
             let reason = &new.status.failed.reason;
             if *reason != last.status.failed.reason {
                 *failing = (!reason.is_empty()).then(|| {
-                    begin_omission(&format!("An expression fails for some rows, which are left out until they are corrected or deleted: {reason}."))
+                    begin_omission(&format!(
+                        "Some rows fail, and are left out until they are corrected or deleted: {reason}."
+                    ))
                 });
             }
             last = new;
-            host().sleep(REPORT_INTERVAL).await;
+            host.sleep(REPORT_INTERVAL).await;
         }
+    }
+
+    fn commit_interval(&self) -> Duration {
+        Duration::from_millis(self.query.settings.number(&COMMIT_INTERVAL).cast_unsigned())
     }
 }
 

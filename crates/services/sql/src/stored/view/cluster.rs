@@ -1,6 +1,6 @@
 //! The requests of a view's task. Each blocks the task's thread, and ends early when the task has to stop.
 
-use ottla_client::admin::{LogOffsets, TopicDescription};
+use ottla_client::admin::{Configs, LogOffsets, TopicDescription};
 use ottla_client::consume::ReadRange;
 use ottla_client::{At, Client, Record, Topic, TopicPartition, Wait};
 use ottla_connector::{Done, Fault, Properties};
@@ -16,6 +16,11 @@ const FETCH_BYTES: i32 = 4 << 20;
 /// The time between two fetches while a transaction is open.
 const OPEN_PAUSE: Duration = Duration::from_millis(50);
 
+/// The most bytes of a request, unless the worker sets `producer.max.request.size`.
+pub(super) const REQUEST_BYTES_MAX: u32 = 16 << 20;
+/// The most bytes that a batch with one record has beside its key and its value.
+const BATCH_OVERHEAD_BYTES: usize = 80;
+
 /// Fires when its sender is dropped.
 #[derive(Clone)]
 pub(super) struct StopSignal(pub(super) watch::Receiver<()>);
@@ -27,11 +32,18 @@ pub(super) struct ViewCluster {
     pub(super) producing: Client,
     pub(super) administering: Client,
     pub(super) stop: StopSignal,
+    request_bytes_max: usize,
+    is_compressed: bool,
 }
 
 impl StopSignal {
     pub(super) fn has_fired(&self) -> bool {
         self.0.has_changed().is_err()
+    }
+
+    /// Fails if the task has to stop.
+    pub(super) fn check(&self) -> Done {
+        if self.has_fired() { Err(stopping()) } else { Ok(()) }
     }
 
     pub(super) fn wait<T, E: Into<Fault>>(&self, work: impl IntoFuture<Output = Result<T, E>>) -> Done<T> {
@@ -40,12 +52,16 @@ impl StopSignal {
         async {
             tokio::select! {
                 biased;
-                _ = stopped.changed() => Err(Fault::Retry("the task is stopping".to_owned())),
+                _ = stopped.changed() => Err(stopping()),
                 result = work => result.map_err(Into::into),
             }
         }
         .wait()
     }
+}
+
+fn stopping() -> Fault {
+    Fault::Retry("the task is stopping".to_owned())
 }
 
 impl ViewCluster {
@@ -64,7 +80,15 @@ impl ViewCluster {
             Done::Ok(client)
         };
         let [consuming, producing, administering] = [client("consumer.")?, client("producer.")?, client("admin.")?];
-        Ok(ViewCluster { consuming, producing, administering, stop })
+        let request_bytes_max = settings.get("producer.max.request.size").and_then(|bytes| bytes.parse().ok());
+        Ok(ViewCluster {
+            consuming,
+            producing,
+            administering,
+            stop,
+            request_bytes_max: request_bytes_max.unwrap_or(REQUEST_BYTES_MAX as usize),
+            is_compressed: settings.get("producer.compression.type").is_some_and(|codec| codec != "none"),
+        })
     }
 
     pub(super) fn now_ms(&self) -> i64 {
@@ -81,6 +105,24 @@ impl ViewCluster {
             other => Ok(Some(other?)),
         };
         described.into_iter().map(known).collect()
+    }
+
+    /// Returns no settings if the login may not see them.
+    pub(super) fn topic_settings(&self, topic: &str) -> Done<Properties> {
+        let settings = self.stop.wait(async {
+            match self.administering.admin().describe(Configs::topic(topic)).await {
+                Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => Ok(Vec::new()),
+                settings => settings,
+            }
+        })?;
+        Ok(settings.into_iter().filter_map(|it| Some((it.name, it.value?))).collect())
+    }
+
+    /// Returns the bytes of a key and a value above which a topic certainly refuses a record. Its limit applies after compression.
+    pub(super) fn record_bytes_max(&self, topic: &str) -> Done<usize> {
+        let of_topic = self.topic_settings(topic)?.get("max.message.bytes").and_then(|bytes| bytes.parse().ok());
+        let of_topic = of_topic.filter(|_| !self.is_compressed).unwrap_or(usize::MAX);
+        Ok(self.request_bytes_max.min(of_topic).saturating_sub(BATCH_OVERHEAD_BYTES))
     }
 
     pub(super) fn offsets(&self, wanted: LogOffsets) -> Done<BTreeMap<TopicPartition, i64>> {

@@ -6,6 +6,7 @@
 mod application;
 mod cluster;
 mod definition;
+mod horizon;
 mod progress;
 mod recovery;
 mod sources;

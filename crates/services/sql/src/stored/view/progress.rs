@@ -44,6 +44,12 @@ pub(crate) struct ViewStatus {
     pub(crate) failed: FailedRows,
     /// The records that could not be read, or were deleted before they were read.
     pub(crate) skipped: u64,
+    /// The rows lack no record that the view knew of at this time. An idle view does not renew it.
+    #[serde(default)]
+    pub(crate) current_ms: i64,
+    /// When the clock alone changes the rows next.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) due_ms: Option<i64>,
 }
 
 impl PartitionProgress {

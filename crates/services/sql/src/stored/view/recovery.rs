@@ -5,11 +5,12 @@ use super::definition::ViewDefinition;
 use super::progress::{ViewProgress, ViewStatus};
 use super::sources::SourceLogs;
 use super::store::{DurableStore, commit};
+use crate::catalog::Relation;
 use crate::formats::SchemaStore;
 use crate::settings::TOLERANCE;
 use crate::stored::query::StoredQuery;
 use crate::view::{PROGRESS_KEY, ViewClock, ViewEngine, ViewRows};
-use ottla_client::admin::TopicDescription;
+use ottla_client::admin::{Configs, TopicDescription};
 use ottla_client::{Offsets, Topic, TopicPartition};
 use ottla_connector::{Done, Fault};
 use std::collections::BTreeMap;
@@ -56,6 +57,9 @@ impl ViewRecovery<'_> {
         let mut progress = resumed.unwrap_or_else(|| self.new_progress(signature, last.as_ref()));
         sources.add_partitions(&mut progress, self.view);
         sources.pass_deleted(&mut progress, self.view, self.query.settings.is(&TOLERANCE, "all"))?;
+        if last.as_ref().is_some_and(|last| last.changelog_id == own.changelog_id && last.result_id != own.result_id) {
+            self.prepare_new_result(&own)?;
+        }
         self.check_result(last.as_ref(), &own, &mut rows, &mut progress)?;
         if !is_resumed {
             self.delete_computation(&mut rows, &progress, last.as_ref())?;
@@ -179,6 +183,27 @@ impl ViewRecovery<'_> {
             caught_up_ms: now_ms,
             rollbacks: last.map_or(0, |last| last.rollbacks + 1),
             ..ViewProgress::default()
+        }
+    }
+
+    /// A client creates a deleted topic again with the broker's defaults, by which retention would delete the rows of the view.
+    fn prepare_new_result(&self, own: &OwnTopics) -> Done {
+        let Relation { topic, partitions, .. } = &self.view.target;
+        if own.result.len() < usize::try_from(*partitions).unwrap_or(0) {
+            return Err(Fault::stuck(format!(
+                "the topic {topic} was created again with too few partitions; run `ottla topics --alter --topic {topic} --partitions {partitions}`, and RESUME the view"
+            )));
+        }
+        tracing::warn!(topic, "the view writes all its rows again, because its topic was deleted and created again");
+        if self.cluster.topic_settings(topic)?.get("cleanup.policy").is_none_or(|policy| policy == "compact") {
+            return Ok(());
+        }
+        let compacted = Configs::topic(topic).set("cleanup.policy", "compact");
+        match self.cluster.stop.wait(self.cluster.administering.admin().alter(compacted)) {
+            Err(why) if !self.cluster.stop.has_fired() => Err(Fault::stuck(format!(
+                "the topic {topic} was created again, and the view cannot make it compacted: {why}. Run `ottla configs --alter --topic {topic} --add-config cleanup.policy=compact`, and RESUME the view"
+            ))),
+            altered => altered.map(drop),
         }
     }
 

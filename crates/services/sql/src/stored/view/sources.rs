@@ -8,10 +8,9 @@ use crate::bare::as_fetched;
 use crate::settings::TOLERANCE;
 use crate::types::time::DAY_MS;
 use crate::view::{InputRecord, ViewEngine};
-use ottla_client::admin::{Configs, LogEpoch, TopicDescription};
+use ottla_client::admin::{LogEpoch, TopicDescription};
 use ottla_client::{RequestError, TopicPartition, pipelined};
 use ottla_connector::{Done, Fault};
-use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -156,13 +155,7 @@ impl SourceLogs {
 /// Returns for how long a compacted topic keeps its tombstones, or None if it is not compacted. A login that may not see the
 /// settings gets Kafka's default.
 fn tombstone_ms(cluster: &ViewCluster, topic: &str) -> Done<Option<i64>> {
-    let settings = cluster.stop.wait(async {
-        match cluster.administering.admin().describe(Configs::topic(topic)).await {
-            Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => Ok(Vec::new()),
-            settings => settings,
-        }
-    })?;
-    let value = |name: &str| settings.iter().find(|it| it.name == name).and_then(|it| it.value.as_deref());
-    let kept_ms = value("delete.retention.ms").and_then(|ms| ms.parse().ok()).unwrap_or(DAY_MS);
-    Ok(value("cleanup.policy").is_none_or(|policy| policy.contains("compact")).then_some(kept_ms))
+    let settings = cluster.topic_settings(topic)?;
+    let kept_ms = settings.get("delete.retention.ms").and_then(|ms| ms.parse().ok()).unwrap_or(DAY_MS);
+    Ok(settings.get("cleanup.policy").is_none_or(|policy| policy.contains("compact")).then_some(kept_ms))
 }

@@ -26,6 +26,10 @@ pub(super) struct DurableStore {
     result_topic: String,
     /// The number at the view's creation, so that each key stays in its partition.
     result_partitions: i32,
+    /// The most bytes of a key and a value in the result.
+    result_bytes_max: usize,
+    /// Whether that limit was read in the open transaction.
+    is_limit_fresh: bool,
     unsent: Vec<ResultRecord>,
     unsent_bytes: usize,
     /// The last record of each partition of the result in the open transaction.
@@ -49,6 +53,8 @@ impl DurableStore {
             group_offsets: BTreeMap::new(),
             result_topic: target.topic.clone(),
             result_partitions: target.partitions,
+            result_bytes_max: 0,
+            is_limit_fresh: false,
             unsent: Vec::new(),
             unsent_bytes: 0,
             last_results: BTreeMap::new(),
@@ -169,6 +175,7 @@ pub(super) fn commit(rows: &mut ViewRows<DurableStore>, progress: &mut ViewProgr
         }
     })?;
     store.group_offsets.extend(offsets);
+    store.is_limit_fresh = false;
     Ok(store.local.apply(changes, offset.map(|offset| offset + 1))?)
 }
 
@@ -178,7 +185,20 @@ impl ViewStore for DurableStore {
     }
 
     fn page(&self, from: &[u8], end: &[u8], count: usize) -> Done<Vec<StateRow>> {
+        self.check_stop()?;
         Ok(self.local.page(from, end, count)?)
+    }
+
+    fn check_stop(&self) -> Done {
+        self.cluster.stop.check()
+    }
+
+    /// An operator may raise the limit at any time, so it is read again before a record fails.
+    fn record_bytes_max(&mut self, wanted: usize) -> Done<usize> {
+        if wanted > self.result_bytes_max && !std::mem::replace(&mut self.is_limit_fresh, true) {
+            self.result_bytes_max = self.cluster.record_bytes_max(&self.result_topic)?;
+        }
+        Ok(self.result_bytes_max)
     }
 
     fn bytes_max(&self, used: usize) -> usize {

@@ -1,6 +1,7 @@
 //! The steps of a running view: it reads records and the clock, and decides when to commit.
 
 use super::cluster::{ViewCluster, places_of};
+use super::horizon::{ObservedEnd, SourceHorizon};
 use super::progress::{PartitionProgress, ViewProgress, ViewStatus};
 use super::store::{DurableStore, commit};
 use crate::bare::as_fetched;
@@ -8,7 +9,7 @@ use crate::settings::{COMMIT_INTERVAL, DEAD_LETTERS, TOLERANCE};
 use crate::stored::query::StoredQuery;
 use crate::view::{InputRecord, Publication, ViewEngine};
 use ottla_client::admin::LogOffsets;
-use ottla_client::{At, Batch, Consumer, Event, Position, Record, Start, TopicPartition};
+use ottla_client::{At, Batch, Consumer, Event, Position, Record, Start, TopicPartition, Wait};
 use ottla_connector::data::BadRecord;
 use ottla_connector::{Done, Fault};
 use ottla_host::Monotonic;
@@ -26,6 +27,12 @@ const DISCOVERY_INTERVAL: Duration = Duration::from_secs(5);
 /// An idle view commits this often, so that neither its offsets nor its transactional id expire.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(3600);
 const IDLE_FETCH_WAIT: Duration = Duration::from_secs(10);
+/// The time between two checks while `NOW()` or the first result waits for a transaction.
+const HELD_WAIT: Duration = Duration::from_millis(100);
+/// The wait for the ends of the sources. A partition without a leader must not hold up the records of the others.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// `NOW()` may lag by this time at a commit, unless the lag delays a change or the view has unread records.
+const CLOCK_LAG_MS: i64 = 1000;
 const BATCH_RECORDS_MAX: usize = 2000;
 /// The records of a batch between two looks at the clock.
 const TIMED_RECORDS: usize = 8;
@@ -39,6 +46,10 @@ pub(super) struct ViewReport {
     pub(super) skipped: u64,
     pub(super) last_skip: Option<String>,
     pub(super) status: ViewStatus,
+    /// Since when the task has worked without a commit or a pause. This field and the next one also change between commits.
+    pub(super) busy_since_ms: Option<i64>,
+    /// Since when the task has known of a record that it has not read.
+    pub(super) behind_since_ms: Option<i64>,
 }
 
 pub(super) struct ViewTask<'a> {
@@ -50,6 +61,10 @@ pub(super) struct ViewTask<'a> {
     /// The ends that the sources had at the start. Until the view has reached all, its result stays as it is. Otherwise an alarm
     /// for silence would fire for records that it has not read yet.
     goals: BTreeMap<TopicPartition, i64>,
+    horizon: SourceHorizon,
+    reads_clock: bool,
+    /// The ends of the sources are not requested before this time.
+    probe_at: Monotonic,
     has_changes: bool,
     /// The least and the most time between two commits of a view that has changes.
     intervals: [Duration; 2],
@@ -64,23 +79,30 @@ impl<'a> ViewTask<'a> {
         cluster: &'a ViewCluster,
         query: &'a StoredQuery,
         engine: ViewEngine<DurableStore>,
-        progress: ViewProgress,
+        mut progress: ViewProgress,
     ) -> Done<Self> {
         let interval = Duration::from_millis(query.settings.number(&COMMIT_INTERVAL).cast_unsigned());
         let reader =
             cluster.consuming.reader().set("isolation.level", "read_committed").set("auto.offset.reset", "none");
         let reader = reader.set("fetch.min.bytes", 1).set("max.poll.records", BATCH_RECORDS_MAX);
         let consumer = cluster.stop.wait(reader.fetch_pause(interval / 2).idle_fetch_wait(IDLE_FETCH_WAIT).start())?;
-        let places = progress.partitions().map(|(place, _)| place);
+        // No row is published before the goals are reached. If they include open transactions, the clock can move at once, which
+        // keeps the expired rows of a backlog out of the state.
+        progress.clock.now_ms = progress.clock.now_ms.max(cluster.now_ms());
+        let reads_clock = engine.due_ms() < i64::MAX;
+        let ends = LogOffsets::of(progress.partitions().map(|(place, _)| place), At::Latest);
         let now = cluster.consuming.host().clock.monotonic();
         let mut task = ViewTask {
-            goals: cluster.offsets(LogOffsets::of(places, At::Latest).committed())?,
+            goals: cluster.offsets(if reads_clock { ends } else { ends.committed() })?,
             intervals: [interval, if query.settings.is_set(&COMMIT_INTERVAL) { interval } else { BACKLOG_INTERVAL }],
             cluster,
             query,
             engine,
             progress,
             consumer,
+            horizon: SourceHorizon::default(),
+            reads_clock,
+            probe_at: now,
             has_changes: true,
             committed_at: now,
             renewed_at: now,
@@ -108,15 +130,20 @@ impl<'a> ViewTask<'a> {
         loop {
             self.consumer.limit_memory(self.engine.rows.store().local.fetch_bytes_max());
             let wait = self.wait();
+            self.show_pace(None, reports);
             let event = self.cluster.stop.wait(self.consumer.next_event_within(wait))?;
+            self.show_pace(Some(self.cluster.now_ms()), reports);
             if let Some(loss) = self.consumer.take_losses().first() {
                 return Err(Fault::Retry(loss.to_string()));
             }
-            self.advance()?;
             let is_drained = event.is_none();
             if let Some(Event::Records(held)) = event {
                 self.take(&held, reports)?;
                 held.done();
+            }
+            if !self.has_changes && self.awaits_ends() {
+                self.has_changes = self.note_positions();
+                self.advance()?;
             }
             if self.now() >= self.discovered_at + DISCOVERY_INTERVAL {
                 self.discover()?;
@@ -129,10 +156,26 @@ impl<'a> ViewTask<'a> {
         }
     }
 
+    /// Changes the report without waking its reader.
+    fn show_pace(&self, busy_since_ms: Option<i64>, reports: &watch::Sender<ViewReport>) {
+        reports.send_if_modified(|report| {
+            report.busy_since_ms = busy_since_ms;
+            report.behind_since_ms = self.horizon.behind_since_ms();
+            false
+        });
+    }
+
+    /// Returns whether a change of the result waits until the view has reached the ends of its sources.
+    fn awaits_ends(&self) -> bool {
+        !self.goals.is_empty() || self.engine.due_ms() <= self.cluster.now_ms()
+    }
+
     /// Returns for how long nothing has to be done without a record.
     fn wait(&self) -> Duration {
         let now = self.now();
-        if !self.has_changes {
+        if !self.has_changes && self.awaits_ends() {
+            return HELD_WAIT;
+        } else if !self.has_changes {
             let clock_ms = self.engine.due_ms().saturating_sub(self.cluster.now_ms()).max(0);
             return Duration::from_millis(clock_ms.cast_unsigned())
                 .min((self.discovered_at + DISCOVERY_INTERVAL).since(now));
@@ -155,8 +198,46 @@ impl<'a> ViewTask<'a> {
         self.goals.get(place).is_none_or(|goal| self.consumer.position(place).is_some_and(|it| it.offset >= *goal))
     }
 
+    /// Gives the horizon the ends that the last fetches have found.
+    fn note_fetched_ends(&mut self) {
+        let now = self.now();
+        let now_ms = self.cluster.now_ms();
+        for (place, partition) in self.progress.partitions() {
+            let end = self.consumer.ends(&place).map(|ends| ObservedEnd {
+                offset: ends.high_watermark,
+                at_ms: now_ms.saturating_sub(now.since(ends.at).as_millis().try_into().unwrap_or(i64::MAX)),
+            });
+            self.horizon.note(place, partition.position().offset, end);
+        }
+    }
+
+    /// Requests the present ends. A waiting fetch shows neither an open transaction nor an outage.
+    fn probe_ends(&mut self) {
+        let at_ms = self.cluster.now_ms();
+        let client = &self.cluster.consuming;
+        let wanted = LogOffsets::of(self.progress.partitions().map(|(place, _)| place), At::Latest);
+        let request = Box::pin(async { client.admin().describe(wanted).await });
+        let mut ends = client.host().within(PROBE_TIMEOUT, request).wait().and_then(Result::ok).unwrap_or_default();
+        for (place, partition) in self.progress.partitions() {
+            let end = ends.remove(&place).and_then(|found| found.ok()?);
+            if end.is_none() {
+                self.probe_at = client.host().clock.monotonic() + DISCOVERY_INTERVAL;
+            }
+            let end = end.map(|end| ObservedEnd { offset: end.offset, at_ms });
+            self.horizon.note(place, partition.position().offset, end);
+        }
+    }
+
+    /// Moves `NOW()` to the time up to which the view has read its sources.
     fn advance(&mut self) -> Done {
-        let now_ms = self.cluster.now_ms().max(self.progress.clock.now_ms);
+        self.note_fetched_ends();
+        let wall_ms = self.cluster.now_ms();
+        let due_ms = Some(self.engine.due_ms()).filter(|due_ms| *due_ms <= wall_ms);
+        let needed_ms = due_ms.unwrap_or(0).max(wall_ms - CLOCK_LAG_MS);
+        if self.reads_clock && self.horizon.lacks_end(needed_ms) && self.now() >= self.probe_at {
+            self.probe_ends();
+        }
+        let now_ms = self.horizon.read_ms().max(self.progress.clock.now_ms);
         self.has_changes |= self.engine.due_ms() <= now_ms;
         self.progress.clock.now_ms = now_ms;
         self.engine.advance(now_ms)
@@ -212,6 +293,8 @@ impl<'a> ViewTask<'a> {
     fn discover(&mut self) -> Done {
         self.discovered_at = self.now();
         self.has_changes |= self.note_positions() || self.now() >= self.renewed_at + RENEWAL_INTERVAL;
+        self.note_fetched_ends();
+        self.check_own_topics()?;
         for name in Vec::from_iter(self.progress.inputs.keys().cloned()) {
             let Some(found) = self.cluster.describe(&[&name]).ok().and_then(|mut all| all.pop()) else { continue };
             let topic = found.ok_or_else(|| Fault::Retry(format!("the topic {name} does not exist")))?;
@@ -222,6 +305,18 @@ impl<'a> ViewTask<'a> {
             let added = places_of(&topic).split_off(known.partitions.len().min(topic.partitions.len()));
             known.partitions.extend(added.iter().map(|_| PartitionProgress::default()));
             added.iter().for_each(|place| self.assign(place, Position::at(0)));
+        }
+        Ok(())
+    }
+
+    /// The producer would go on writing to a new topic of the same name, which lacks all earlier rows. The next start mends that.
+    fn check_own_topics(&mut self) -> Done {
+        let names = [&*self.query.target.topic, &self.engine.rows.store().changelog.topic];
+        let ids = [&self.progress.result_id, &self.progress.changelog_id];
+        for ((name, id), found) in names.into_iter().zip(ids).zip(self.cluster.describe(&names).unwrap_or_default()) {
+            if found.is_none_or(|topic| topic.id.to_string() != *id) {
+                return Err(Fault::Retry(format!("the topic {name} was deleted")));
+            }
         }
         Ok(())
     }
@@ -259,6 +354,10 @@ impl<'a> ViewTask<'a> {
         self.engine.settle(is_caught_up, Publication::of(self.goals.is_empty(), status.is_published))?;
         status.is_published |= self.goals.is_empty();
         status.failed = self.engine.rows.failed()?;
+        status.due_ms = Some(self.engine.due_ms()).filter(|due_ms| *due_ms < i64::MAX);
+        if self.goals.is_empty() {
+            status.current_ms = self.horizon.behind_since_ms().unwrap_or_else(|| self.cluster.now_ms());
+        }
         if is_caught_up {
             self.progress.caught_up_ms = self.cluster.now_ms();
         }
@@ -267,9 +366,11 @@ impl<'a> ViewTask<'a> {
             self.engine.rows.store().group_offsets.clear();
         }
         commit(&mut self.engine.rows, &mut self.progress)?;
-        self.has_changes = !self.goals.is_empty();
+        self.has_changes = !self.goals.is_empty() && !is_caught_up;
         self.report.is_catching_up = !self.goals.is_empty();
         self.report.status.clone_from(&self.progress.status);
+        self.report.busy_since_ms = Some(self.cluster.now_ms());
+        self.report.behind_since_ms = self.horizon.behind_since_ms();
         reports.send_replace(self.report.clone());
         Ok(())
     }

@@ -149,8 +149,17 @@ pub(in crate::view) fn run_at<T>(
     Ok(result)
 }
 
+/// Like [`Downstream::fail`].
+pub(in crate::view) fn count_failure(why: &BadRecord, weight: i64, state: &mut ViewState) -> Done {
+    let reason: String = why.0.chars().take(REASON_CHARS_MAX).collect();
+    let weight = if ViewBug::LastingFailure.is_planted() { weight.max(0) } else { weight };
+    state.add_count(StateMap::FAILURES.prefix(), weight)?;
+    state.add_count(&[StateMap::FAILURES.prefix(), b" ", reason.as_bytes()].concat(), weight).map(drop)
+}
+
 impl Downstream<'_> {
     pub(in crate::view) fn emit(&mut self, change: WeightedRow) -> Done {
+        self.state.store.check_stop()?;
         let Some((&(last, last_input), others)) = self.readers.split_last() else { return Ok(()) };
         for &(reader, input) in others {
             run_at(reader, self, |operator, out| operator.take(input, change.clone(), out))?;
@@ -170,10 +179,7 @@ impl Downstream<'_> {
 
     /// Counts rows that are left out. A retracted row fails in the same way, which takes it out of the count again.
     pub(in crate::view) fn fail(&mut self, why: &BadRecord, weight: i64) -> Done {
-        let reason: String = why.0.chars().take(REASON_CHARS_MAX).collect();
-        let weight = if ViewBug::LastingFailure.is_planted() { weight.max(0) } else { weight };
-        self.state.add_count(StateMap::FAILURES.prefix(), weight)?;
-        self.state.add_count(&[StateMap::FAILURES.prefix(), b" ", reason.as_bytes()].concat(), weight).map(drop)
+        count_failure(why, weight, self.state)
     }
 
     pub(super) fn evaluation(&self) -> EvaluationRules<'static> {

@@ -17,7 +17,7 @@ mod top;
 
 pub(super) use aggregates::ViewAggregate;
 pub(super) use clock::{ClockOperator, ClockWatch};
-pub(super) use flow::{Downstream, KeyedScan, OperatorNode, StepEnd, StepRules, ViewOperator, run_at};
+pub(super) use flow::{Downstream, KeyedScan, OperatorNode, StepEnd, StepRules, ViewOperator, count_failure, run_at};
 pub(crate) use flow::{InputRecord, Publication, ViewClock};
 pub(super) use groups::GroupOperator;
 pub(super) use joins::JoinOperator;

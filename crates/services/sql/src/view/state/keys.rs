@@ -35,6 +35,8 @@ impl StateMap {
     pub(in crate::view) const UNPUBLISHED: StateMap = StateMap([0, 0, 3]);
     pub(in crate::view) const DUPLICATES: StateMap = StateMap([0, 0, 4]);
     pub(in crate::view) const FOUND_IN_TOPIC: StateMap = StateMap([0, 0, 5]);
+    /// The keys of the result whose records are too large for the topic, each with the reason under which it is counted.
+    pub(in crate::view) const OVERSIZED: StateMap = StateMap([0, 0, 6]);
 
     /// Returns the first map of the operator at a position of the plan.
     pub(in crate::view) fn of_operator(position: u16) -> StateMap {

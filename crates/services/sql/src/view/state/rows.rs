@@ -31,6 +31,16 @@ pub(crate) trait ViewStore {
     /// Takes changes before the commit, because they exceed that memory. Later reads return them.
     fn spill(&mut self, changes: StateChanges) -> Done;
 
+    /// Fails if the step has to be given up. One record can meet billions of rows, so operators call it for each row.
+    fn check_stop(&self) -> Done {
+        Ok(())
+    }
+
+    /// Returns the most bytes of a key and a value in the result. The next record has `wanted` bytes.
+    fn record_bytes_max(&mut self, _wanted: usize) -> Done<usize> {
+        Ok(usize::MAX)
+    }
+
     /// Writes a record of the result. None deletes its key.
     fn publish(&mut self, key: &[u8], value: Option<&[u8]>) -> Done;
 }
