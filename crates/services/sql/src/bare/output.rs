@@ -6,7 +6,7 @@ use ottla_search::sheet::csv;
 use std::ops::ControlFlow;
 
 /// A column of a result.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub struct ResultColumn {
     /// Its name.
     pub name: String,

@@ -11,7 +11,7 @@ use crate::stored::{StoredQuery, ViewDefinition};
 use crate::syntax::tree::{CreateRelation, Identifier, RelationKind, Select, StatementTree};
 use crate::syntax::{Statement, parse};
 use crate::types::{SqlType, TimeRules};
-use crate::view::{ViewClock, ViewPlan};
+use crate::view::{PackedPlan, StoredPlan};
 use ottla_client::data::Part;
 use std::collections::BTreeSet;
 
@@ -90,8 +90,7 @@ impl Definer<'_> {
         settings.set(TASKS.name, None)?;
         let definer = Definer { settings: &settings, ..*self };
         let planner = FinitePlanner::of_view(definer);
-        let plan = ViewPlan::new(&planner.statement(select)?, ViewClock::default())
-            .map_err(|error| error.or_at(select.span))?;
+        let plan = StoredPlan::of(&planner.statement(select)?).map_err(|error| error.or_at(select.span))?;
         let sources = planner.sources();
         let before = before.map(|(_, view)| view);
         let mut target = definer.view_relation(create, &plan, &sources, before.map(|view| &view.target))?;
@@ -110,6 +109,7 @@ impl Definer<'_> {
             computation: self.topics.now_ms(),
             origins: Default::default(),
             has_exact_times: self.times == TimeRules::Exact,
+            plan: Some(PackedPlan::of(&plan).map_err(|error| error.or_at(select.span))?),
         };
         self.add_origins(&mut view, &plan, before, request.accepts_loss).map_err(|error| error.or_at(span))?;
         let mut query = definer.unchecked_query(statement, select, view.relations(), view.target.clone())?;
@@ -123,7 +123,7 @@ impl Definer<'_> {
     fn view_relation(
         &self,
         create: &CreateRelation,
-        plan: &ViewPlan,
+        plan: &StoredPlan,
         sources: &[(String, bool, Relation)],
         before: Option<&Relation>,
     ) -> Checked<Relation> {
@@ -206,14 +206,14 @@ impl Definer<'_> {
     fn add_origins(
         &self,
         view: &mut ViewDefinition,
-        plan: &ViewPlan,
+        plan: &StoredPlan,
         before: Option<&ViewDefinition>,
         accepts_loss: bool,
     ) -> Checked<()> {
         self.check_cycle(view)?;
         for topic in plan.topics() {
             let mut origin = self.topics.origin(topic)?;
-            origin.is_compacted &= plan.histories.contains(topic);
+            origin.is_compacted &= plan.reads_history(topic);
             let earlier = before.and_then(|view| view.origins.get(topic)).filter(|_| !accepts_loss);
             if let Some(loss) = earlier.and_then(|earlier| earlier.loss(topic, &origin)) {
                 return Err(SqlError::new(format!(
@@ -245,7 +245,7 @@ impl Definer<'_> {
     /// Adds to the refusal of a stored query that a view would take its `SELECT`.
     pub(super) fn with_view_hint(&self, error: SqlError, select: &Select) -> SqlError {
         let statement = FinitePlanner::of_view(*self).statement(select);
-        let is_view = statement.is_ok_and(|statement| ViewPlan::new(&statement, ViewClock::default()).is_ok());
+        let is_view = statement.is_ok_and(|statement| StoredPlan::of(&statement).is_ok());
         if is_view { error.with_sentence("CREATE MATERIALIZED VIEW can store this query as it is") } else { error }
     }
 }
@@ -257,7 +257,7 @@ fn stored_view(entry: &CatalogEntry, span: Span) -> Checked<(&StoredQuery, &View
 
 /// Returns the columns of the key, or None if the view needs a key of its own. A replaced view keeps a key that still is one.
 fn key_columns(
-    plan: &ViewPlan,
+    plan: &StoredPlan,
     columns: &[(String, SqlType)],
     before: Option<&Relation>,
 ) -> Option<Vec<(String, SqlType)>> {

@@ -68,7 +68,8 @@ pub(crate) struct SelectedKey {
     pub(crate) values: Vec<Value>,
 }
 
-#[derive(Clone)]
+#[derive(Clone, serde::Serialize, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(crate) struct HashJoin {
     pub(crate) kind: JoinKind,
     /// The expressions that must be equal, each of the row of its own side.

@@ -22,10 +22,10 @@ type CompiledText = (String, Arc<dyn Any + Send + Sync>);
 pub(crate) struct CallSite {
     pub(crate) function: &'static SqlFunction,
     /// The types of the arguments that are computed for each row.
-    pub(super) types: Arc<[SqlType]>,
-    pub(super) result: SqlType,
+    pub(crate) types: Arc<[SqlType]>,
+    pub(crate) result: SqlType,
     /// The arguments that have to be literals.
-    pub(super) literals: Vec<Value>,
+    pub(crate) literals: Vec<Value>,
     pub(crate) modifiers: AggregateModifiers,
     /// The order of the values of those types.
     order: fn(&Value, &Value) -> Ordering,
@@ -34,7 +34,8 @@ pub(crate) struct CallSite {
 }
 
 /// What only the aggregates of a `SELECT` that ends can have.
-#[derive(Default, PartialEq)]
+#[derive(Default, PartialEq, Clone, serde::Serialize, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(crate) struct AggregateModifiers {
     pub(crate) is_distinct: bool,
     /// The order of its rows, whose keys are the last operands of the call.

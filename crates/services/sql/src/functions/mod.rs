@@ -33,7 +33,7 @@ mod urls;
 
 pub(crate) use aggregates::{Aggregator, COUNT, MEMBER_COUNT, count_in_window};
 pub(crate) use calendar::field_places;
-pub(crate) use call::{Arguments, CallSite};
+pub(crate) use call::{AggregateModifiers, Arguments, CallSite};
 pub(crate) use collections::map_of;
 pub(crate) use json::compact;
 pub(crate) use ranks::RankFunction;
@@ -141,7 +141,7 @@ pub(crate) enum FunctionBody {
     OfRowsInOrder(RankFunction),
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum LambdaUse {
     Transform,
     Filter,

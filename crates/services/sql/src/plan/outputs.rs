@@ -10,7 +10,8 @@ const GENERATED: &str = "KSQL_COL_";
 
 const OUTPUTS_MAX: usize = 10_000;
 
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, serde::Serialize, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(crate) struct OutputColumn {
     pub(crate) name: String,
     pub(crate) value: Expression,

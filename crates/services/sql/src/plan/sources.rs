@@ -17,7 +17,7 @@ pub(crate) enum Purpose {
 }
 
 /// Where the value of a column comes from.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum SourceField {
     /// A position among the key columns.
     Key(usize),
@@ -37,7 +37,8 @@ pub(crate) enum SourceField {
     WindowBound(usize),
 }
 
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, serde::Serialize, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(crate) struct PlannedSource {
     pub(crate) relation: Relation,
     /// The fields of its rows. When the plan is complete, only those are left that the query uses.

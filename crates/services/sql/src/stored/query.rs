@@ -25,8 +25,10 @@ pub(super) const VERSION: &str = "sql.version";
 pub(crate) const NEWEST_VERSION: u8 = VERSION_WITH_PROGRESS;
 /// Like [`VERSION_WITH_PROGRESS`], with [`TimeRules::Exact`].
 const VERSION_WITH_EXACT_TIMES: u8 = 6;
-/// The version of a view, which no earlier release takes for another query.
-const VERSION_OF_VIEWS: u8 = 5;
+/// The version of a view. An earlier release refuses it, because it would run another plan than the stored one.
+const VERSION_OF_VIEWS: u8 = 7;
+/// That of a view without a stored plan.
+const VERSION_OF_TEXT_VIEWS: u8 = 5;
 /// Before it, a query may run on a worker that knows neither a progress topic nor stamps in Base64,
 /// and a long window has ksqlDB's default grace.
 pub(super) const VERSION_WITH_PROGRESS: u8 = 4;
@@ -112,7 +114,7 @@ impl StoredQuery {
 
     pub(crate) fn of_config(config: &Properties) -> Checked<StoredQuery> {
         let setting = |name: &str| config.get(name).map_or("", |value| value.trim());
-        let Ok(version @ 1..=VERSION_WITH_EXACT_TIMES) = setting(VERSION).parse() else {
+        let Ok(version @ 1..=VERSION_OF_VIEWS) = setting(VERSION).parse() else {
             return Err(SqlError::new(format!(
                 "{VERSION}={} is unknown to this release; upgrade it",
                 setting(VERSION)
@@ -120,7 +122,8 @@ impl StoredQuery {
         };
         let damaged = |why: &dyn std::fmt::Display| SqlError::new(format!("{STATEMENTS} cannot be used: {why}"));
         let statements: Vec<String> = serde_json::from_str(setting(STATEMENTS)).map_err(|why| damaged(&why))?;
-        let view = (version == VERSION_OF_VIEWS).then(|| serde_json::from_str(setting(VIEW))).transpose();
+        let is_view = matches!(version, VERSION_OF_TEXT_VIEWS | VERSION_OF_VIEWS);
+        let view = is_view.then(|| serde_json::from_str(setting(VIEW))).transpose();
         let view = view.map_err(|why| SqlError::new(format!("{VIEW} cannot be used: {why}")))?;
         let mut query =
             StoredQuery::of_script(&statements.join(";\n"), setting("name"), view).map_err(|why| damaged(&why))?;

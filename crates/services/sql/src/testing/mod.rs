@@ -25,6 +25,10 @@ mod script;
 #[cfg(test)]
 mod selects;
 #[cfg(test)]
+mod stored_plans;
+#[cfg(test)]
+mod text_views;
+#[cfg(test)]
 mod times;
 #[cfg(test)]
 mod view_judge;

@@ -114,7 +114,8 @@ fn view_with_coarse_times_keeps_its_stored_signature() {
     // The state of such a view has this signature if commit 5809b86 has created it.
     let text = "CREATE MATERIALIZED VIEW v AS SELECT f.id, TO_TIMESTAMP(f.id / 3e0) AS t, EXTRACT(hour FROM f.id * INTERVAL '36 hours') AS h
         FROM fine f JOIN latest l ON f.taken = l.taken WHERE f.taken < FROM_UNIXTIME(253402300799000)";
-    let query = defined(&readings(), TimeRules::Coarse, text);
+    let mut query = defined(&readings(), TimeRules::Coarse, text);
+    query.view.as_mut().unwrap().plan = None;
 
     assert_eq!(query.view_plan(ViewClock::default()).unwrap().signature, "c1855a743090a0a3a567c2d6be7e5933");
 }

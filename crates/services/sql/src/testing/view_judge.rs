@@ -46,7 +46,7 @@ struct JudgedView<'a> {
     topic: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
-/// Puts a view into the catalog without running it.
+/// Puts a view into the catalog without running it. The returned query has been read from there, with its stored plan.
 fn define(bench: &mut TestBench, text: &str) -> Checked<StoredQuery> {
     let script = format!("CREATE MATERIALIZED VIEW judged AS {text}");
     let statement = &parse(&script)?[0];
@@ -55,7 +55,9 @@ fn define(bench: &mut TestBench, text: &str) -> Checked<StoredQuery> {
     entry.register_schemas(&*bench.schemas)?;
     bench.catalog.apply(&entry.key(), Some(entry.json().as_bytes()));
     bench.topics.partitions.insert("JUDGED".to_owned(), 1);
-    Ok(bench.catalog.exact("JUDGED")?.unwrap().query.clone().unwrap())
+    let query = bench.catalog.exact("JUDGED")?.unwrap().query.clone().unwrap();
+    assert!(query.view.as_ref().unwrap().plan.is_some());
+    Ok(query)
 }
 
 fn engine<'a>(

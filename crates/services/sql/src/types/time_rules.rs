@@ -1,7 +1,7 @@
 //! The rules of time that a stored query or a view keeps for its whole life, because its state was computed by them.
 
 /// How a plan treats fractions of a ms, the days of intervals, and the last day of the calendar.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(crate) enum TimeRules {
     /// A stored query reads all times in ms, and a comparison never drops a fraction. `TO_TIMESTAMP` rounds to a ms. Each 24 hours
     /// of an interval are a day. An inferred text with a time after [`COARSE_MS_MAX`] is compared as a text.

@@ -19,7 +19,7 @@ pub(crate) use engine::{FailedRows, PROGRESS_KEY, ViewEngine, ViewRows};
 pub(crate) use memory::MemoryCommit;
 pub(crate) use memory::{MemoryStore, MemoryView, ResultRecord};
 pub(crate) use operators::{InputRecord, Publication, ViewClock};
-pub(crate) use plan::ViewPlan;
+pub(crate) use plan::{PackedPlan, StoredPlan, ViewPlan, text_signature};
 #[cfg(test)]
 pub(crate) use planted::ViewBug;
 pub(crate) use state::{StateChanges, StateRow, ViewStore};

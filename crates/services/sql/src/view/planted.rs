@@ -30,6 +30,8 @@ pub(crate) enum ViewBug {
     MergedDuplicates,
     /// Changes that were moved out of memory are not written to the result.
     LostSpill,
+    /// The planner has changed in a way that no signature shows: each scan keeps the order of its rows.
+    OtherLowering,
 }
 
 #[cfg(test)]

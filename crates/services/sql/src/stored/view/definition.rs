@@ -1,4 +1,9 @@
 //! What a view adds to the config of a stored query. Its JSON is a stored format.
+//!
+//! A view of `sql.version` 5 has no stored plan, and a user may upgrade from there to any later release. So each release plans such
+//! a *text view* from its `SELECT` and from [`StoredSources`], and must get the plan that its state was computed with.
+//! `testing/text_views.rs` holds the planner to that for hundreds of queries. A change that fails there must spare text views: either
+//! it is a further pass in `define/view.rs`, or it depends on a method of [`QuerySources`], as the rules of time do.
 
 use crate::catalog::Relation;
 use crate::error::{Checked, SqlError};
@@ -6,7 +11,7 @@ use crate::finite::{FinitePlanner, QuerySources};
 use crate::settings::QuerySettings;
 use crate::syntax::tree::{Identifier, Select};
 use crate::types::{NamedTypes, TimeRules};
-use crate::view::{ViewClock, ViewPlan};
+use crate::view::{PackedPlan, StoredPlan, ViewClock, ViewPlan, text_signature};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -22,6 +27,9 @@ pub(crate) struct ViewDefinition {
     /// Whether the computation has [`TimeRules::Exact`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_exact_times: bool,
+    /// None for a text view.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) plan: Option<PackedPlan>,
 }
 
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
@@ -34,7 +42,7 @@ pub(crate) struct SourceOrigin {
     pub(crate) is_compacted: bool,
 }
 
-/// What the planner of a stored view knows instead of the catalog.
+/// What the planner of a text view knows instead of the catalog.
 #[derive(Clone, Copy)]
 struct StoredSources<'a> {
     view: &'a ViewDefinition,
@@ -98,6 +106,17 @@ impl ViewDefinition {
         BTreeMap::from_iter(self.sources.iter().map(|(.., it)| (&it.name, it.clone()))).into_values().collect()
     }
 
+    /// Plans a text view. Returns the plan with the signature that its state has.
+    pub(crate) fn text_plan(
+        &self,
+        select: &Select,
+        types: &NamedTypes,
+        settings: &QuerySettings,
+    ) -> Checked<(StoredPlan, String)> {
+        let statement = FinitePlanner::of_view(StoredSources { view: self, types, settings }).statement(select)?;
+        Ok((StoredPlan::of(&statement)?, text_signature(&statement)))
+    }
+
     pub(in crate::stored) fn plan(
         &self,
         select: &Select,
@@ -105,11 +124,13 @@ impl ViewDefinition {
         settings: &QuerySettings,
         clock: ViewClock,
     ) -> Checked<ViewPlan> {
-        let statement = FinitePlanner::of_view(StoredSources { view: self, types, settings }).statement(select)?;
-        let plan = ViewPlan::new(&statement, clock)?;
+        let (plan, signature) = match &self.plan {
+            Some(packed) => (packed.unpack()?, packed.signature()),
+            None => self.text_plan(select, types, settings)?,
+        };
         if !plan.columns.iter().map(|column| &column.name).eq(self.target.value.columns.iter().map(|(name, _)| name)) {
             return Err(SqlError::new(format!("the query has other columns than {}", self.target.name)));
         }
-        Ok(plan)
+        Ok(ViewPlan::new(plan, signature, clock))
     }
 }

@@ -36,7 +36,8 @@ pub(crate) struct NamedQuery {
     pub(crate) select: Select,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(crate) struct SortOrder {
     pub(crate) is_descending: bool,
     pub(crate) has_nulls_first: bool,
@@ -127,7 +128,7 @@ pub(crate) enum SourceRows {
     Unnest(Term, Vec<Identifier>),
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum SetOperator {
     UnionAll,
     Union,
@@ -152,7 +153,7 @@ pub(crate) struct JoinClause {
     pub(crate) using: Vec<Identifier>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum JoinKind {
     Inner,
     Left,

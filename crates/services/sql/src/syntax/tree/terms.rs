@@ -143,9 +143,11 @@ pub(crate) struct CallClauses {
     pub(crate) has_filter: bool,
 }
 
-#[derive(Clone, PartialEq, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default, serde::Serialize, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(crate) struct OverClause {
     /// The named window that it continues.
+    #[serde(skip)]
     pub(crate) base: Option<Box<Identifier>>,
     pub(crate) partition_keys: usize,
     pub(crate) order: Vec<SortOrder>,
@@ -180,7 +182,7 @@ impl OverClause {
     }
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum Arithmetic {
     Add,
     Subtract,
@@ -189,7 +191,7 @@ pub(crate) enum Arithmetic {
     Remainder,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum Comparison {
     Equal,
     NotEqual,

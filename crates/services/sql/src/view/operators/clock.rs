@@ -18,7 +18,8 @@ const HORIZON_MS: i64 = 1 << 43;
 const SLOPE_MS: i64 = 64 * DAY_MS;
 
 /// Expressions over a row that ends with the time.
-#[derive(Default)]
+#[derive(Default, serde::Serialize, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(in crate::view) struct ClockWatch {
     /// Comparisons whose outcome changes at most once.
     pub(in crate::view) comparisons: Vec<Expression>,

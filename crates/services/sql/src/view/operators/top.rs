@@ -10,13 +10,13 @@ use ottla_connector::{Done, Value};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::Range;
-use std::sync::Arc;
 
-#[derive(Default)]
+#[derive(Default, serde::Serialize, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(in crate::view) struct TopRule {
     /// The keys of the partition, and then those of its order. Equal rows keep the order of the input.
     pub(in crate::view) keys: Vec<Expression>,
-    pub(in crate::view) types: Arc<[SqlType]>,
+    pub(in crate::view) types: Vec<SqlType>,
     pub(in crate::view) orders: Vec<SortOrder>,
     /// The positions of the wanted rows in their partition.
     pub(in crate::view) wanted: Range<u64>,

@@ -1,16 +1,12 @@
 //! The operators of a view while they are planned, and what is known about their rows.
 
 use super::keys::UniqueKeys;
+use super::stored::{OPERATORS_MAX, PlanNode, PlanOperator};
 use crate::error::{Checked, SqlError};
 use crate::expression::SubqueryResult;
-use crate::finite::{RowOperator, RowStep};
-use crate::view::operators::{OperatorNode, StatelessStep, ViewClock, ViewOperator};
-use crate::view::state::StateMap;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::finite::RowOperator;
+use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// A change recurses through the operators.
-const OPERATORS_MAX: usize = 1000;
 
 /// The rows of an operator.
 #[derive(Clone)]
@@ -26,35 +22,27 @@ pub(super) struct PlannedRows {
 
 pub(super) struct OperatorGraph<'a> {
     /// Each stands behind its inputs.
-    pub(super) nodes: Vec<OperatorNode>,
-    /// For each operator, its line in `EXPLAIN` and its inputs.
-    labels: Vec<(String, Vec<usize>)>,
-    /// The operators that read each topic.
-    pub(super) scans: BTreeMap<String, Vec<usize>>,
+    pub(super) nodes: Vec<PlanNode>,
+    /// For each operator, its line in `EXPLAIN`.
+    labels: Vec<String>,
     /// The topics with which some state grows.
     pub(super) growing: BTreeSet<String>,
     pub(super) warnings: BTreeSet<String>,
-    pub(super) clock: ViewClock,
     /// Each with its rows once an expression has used it.
     pub(super) subqueries: Vec<(&'a RowOperator, &'a Arc<SubqueryResult>, Option<PlannedRows>)>,
 }
 
 impl<'a> OperatorGraph<'a> {
-    pub(super) fn new(subqueries: &'a [(RowOperator, Arc<SubqueryResult>)], clock: ViewClock) -> OperatorGraph<'a> {
+    pub(super) fn new(subqueries: &'a [(RowOperator, Arc<SubqueryResult>)]) -> OperatorGraph<'a> {
         let subqueries = subqueries.iter().map(|(rows, result)| (rows, result, None)).collect();
-        let (nodes, labels, scans, growing, warnings) = Default::default();
-        OperatorGraph { nodes, labels, scans, growing, warnings, clock, subqueries }
-    }
-
-    /// Returns the map for the next operator.
-    pub(super) fn next_map(&self) -> StateMap {
-        StateMap::of_operator(self.nodes.len() as u16)
+        let (nodes, labels, growing, warnings) = Default::default();
+        OperatorGraph { nodes, labels, growing, warnings, subqueries }
     }
 
     /// Adds an operator behind its inputs, and returns its position. `EXPLAIN` leaves out one with an empty label.
     pub(super) fn add(
         &mut self,
-        operator: impl ViewOperator + 'static,
+        operator: PlanOperator,
         inputs: &[&PlannedRows],
         label: impl Into<String>,
     ) -> Checked<usize> {
@@ -64,9 +52,8 @@ impl<'a> OperatorGraph<'a> {
                 "a view has at most {OPERATORS_MAX} operators; store a part as another view"
             )));
         }
-        inputs.iter().zip(0..).for_each(|(input, number)| self.nodes[input.node].readers.push((position, number)));
-        self.nodes.push(OperatorNode { operator: Box::new(operator), readers: Vec::new() });
-        self.labels.push((label.into(), inputs.iter().map(|input| input.node).collect()));
+        self.nodes.push(PlanNode { operator, inputs: inputs.iter().map(|input| input.node).collect() });
+        self.labels.push(label.into());
         Ok(position)
     }
 
@@ -82,7 +69,7 @@ impl<'a> OperatorGraph<'a> {
         }
         let keys = rows.keys.moved(&Vec::from_iter(positions.iter().copied().map(Some)));
         let width = positions.len();
-        let node = self.add(StatelessStep { step: RowStep::Pick(positions), keeps_order: false }, &[&rows], "")?;
+        let node = self.add(PlanOperator::Pick { positions }, &[&rows], "")?;
         Ok(PlannedRows { node, width, keys, ..rows })
     }
 
@@ -92,12 +79,11 @@ impl<'a> OperatorGraph<'a> {
         let mut seen = BTreeSet::new();
         let mut open = vec![(root, 1)];
         while let Some((node, indent)) = open.pop() {
-            let (label, inputs) = &self.labels[node];
             let is_new = seen.insert(node);
-            let label = if is_new { label } else { "the same subquery" };
+            let label = if is_new { &self.labels[node] } else { "the same subquery" };
             lines.extend((!label.is_empty()).then(|| format!("{}{label}", "  ".repeat(indent))));
             let indent = indent + usize::from(!label.is_empty());
-            open.extend(inputs.iter().rev().filter(|_| is_new).map(|input| (*input, indent)));
+            open.extend(self.nodes[node].inputs.iter().rev().filter(|_| is_new).map(|input| (*input, indent)));
         }
         lines
     }

@@ -2,12 +2,13 @@
 
 use super::clock::{is_parameter, watch};
 use super::graph::{OperatorGraph, PlannedRows};
+use super::stored::PlanOperator;
 use crate::error::Checked;
 use crate::expression::{Expression, Operator, SubqueryResult, SubqueryUse};
 use crate::finite::RowOperator;
 use crate::syntax::tree::Comparison;
 use crate::types::SqlType;
-use crate::view::operators::{ClockOperator, ClockWatch, LookupOperator};
+use crate::view::operators::ClockWatch;
 use std::sync::Arc;
 
 /// Plans the rows of a subquery.
@@ -85,7 +86,7 @@ impl<'a> OperatorGraph<'a> {
         let cost = if is_per_key { "" } else { "; each change of the subquery reads all outer rows" };
         self.keep(&rows);
         self.keep(&members);
-        let operator = LookupOperator::new(subquery.clone(), operands, self.next_map());
+        let operator = PlanOperator::Lookup { usage: subquery.usage.clone(), keys: subquery.keys, operands };
         let node =
             self.add(operator, &[&rows, &members], format!("look up in a subquery: keeps the rows of both{cost}"))?;
         Ok(PlannedRows { node, width: rows.width + 1, retracts: true, ..rows })
@@ -108,7 +109,7 @@ impl<'a> OperatorGraph<'a> {
             self.keep(&rows);
             "follow NOW(): keeps all rows; each new date or truncated time reads them"
         };
-        let node = self.add(ClockOperator::new(watched, self.next_map(), self.clock), &[&rows], label)?;
+        let node = self.add(PlanOperator::Clock(watched), &[&rows], label)?;
         Ok(PlannedRows { node, width: rows.width + 1, retracts: true, ..rows })
     }
 }

@@ -3,11 +3,11 @@
 use super::graph::{OperatorGraph, PlannedRows};
 use super::inputs::RowPlanner;
 use super::keys::UniqueKeys;
+use super::stored::PlanOperator;
 use crate::error::Checked;
 use crate::expression::Expression;
 use crate::finite::{HashJoin, RowOperator, RowStep};
 use crate::syntax::tree::JoinKind;
-use crate::view::operators::JoinOperator;
 
 impl<'a> OperatorGraph<'a> {
     pub(super) fn join(
@@ -67,7 +67,7 @@ impl<'a> OperatorGraph<'a> {
         };
         let keys = UniqueKeys::of_join([&left.keys, &right.keys], &join);
         let retracts = left.retracts || right.retracts || join.kind != JoinKind::Inner;
-        let node = self.add(JoinOperator { join, map: self.next_map(), keeps_order }, &[left, right], label)?;
+        let node = self.add(PlanOperator::Join { join, keeps_order }, &[left, right], label)?;
         Ok(PlannedRows {
             node,
             width: left.width + right.width,

@@ -2,63 +2,35 @@
 
 use super::graph::{OperatorGraph, PlannedRows};
 use super::keys::{KeyColumns, UniqueKeys};
-use super::signature::signature;
 use super::steps::StepPlanner;
-use crate::bare::ResultColumn;
+use super::stored::{PlanOperator, StoredPlan};
 use crate::error::{Checked, SqlError};
 use crate::finite::{FiniteStatement, RowOperator, TopicScan};
 use crate::plan::SourceField;
 use crate::syntax::tree::SetOperator;
-use crate::types::{SqlType, TimeRules};
-use crate::view::operators::{OneRow, OperatorNode, SetOperation, StreamScan, TableScan, UnionAll, ViewClock};
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use crate::types::SqlType;
+use crate::view::planted::ViewBug;
 
-/// The operators of a view before their first change.
-pub(crate) struct ViewPlan {
-    pub(crate) columns: Vec<ResultColumn>,
-    /// The unique keys of the result, the shortest first. An empty one says that it has at most one row.
-    pub(crate) keys: Vec<KeyColumns>,
-    pub(crate) signature: String,
-    pub(in crate::view) times: TimeRules,
-    /// A line for each operator, with the state that it keeps.
-    pub(crate) lines: Vec<String>,
-    pub(crate) warnings: Vec<String>,
-    /// The topics of which each record counts, as opposed to the last one of each key.
-    pub(crate) histories: Vec<String>,
-    pub(in crate::view) nodes: Vec<OperatorNode>,
-    pub(in crate::view) root: usize,
-    pub(in crate::view) scans: BTreeMap<String, Vec<usize>>,
-}
-
-impl ViewPlan {
-    pub(crate) fn new(statement: &FiniteStatement, clock: ViewClock) -> Checked<ViewPlan> {
-        let mut graph = OperatorGraph::new(&statement.subqueries, clock);
+impl StoredPlan {
+    pub(crate) fn of(statement: &FiniteStatement) -> Checked<StoredPlan> {
+        let mut graph = OperatorGraph::new(&statement.subqueries);
         let rows = graph.rows(&statement.query.rows, false)?;
-        if graph.scans.is_empty() {
+        if graph.nodes.iter().all(|node| node.operator.topic().is_none()) {
             return Err(SqlError::new("a view must read a stream, a table or a topic"));
         }
         graph.keep(&rows);
         let growing = graph.growing.iter().map(|topic| {
             format!("The state of the view can grow with every record of {topic}, whatever its retention is. To bound it, add a condition such as ROWTIME > NOW() - INTERVAL '7 days'.")
         });
-        Ok(ViewPlan {
+        Ok(StoredPlan {
             columns: statement.query.columns.clone(),
             keys: rows.keys.0,
-            signature: signature(statement),
             times: statement.times,
             lines: graph.describe(rows.node),
             warnings: graph.warnings.iter().cloned().chain(growing).collect(),
-            histories: statement.histories().into_iter().map(str::to_owned).collect(),
             root: rows.node,
             nodes: graph.nodes,
-            scans: graph.scans,
         })
-    }
-
-    /// Returns the topics that it reads.
-    pub(crate) fn topics(&self) -> impl Iterator<Item = &String> {
-        self.scans.keys()
     }
 }
 
@@ -66,11 +38,11 @@ impl OperatorGraph<'_> {
     fn rows(&mut self, rows: &RowOperator, wants_order: bool) -> Checked<PlannedRows> {
         match rows {
             RowOperator::One => {
-                let node = self.add(OneRow, &[], "one row")?;
+                let node = self.add(PlanOperator::OneRow, &[], "one row")?;
                 let keys = UniqueKeys::of([KeyColumns::new()]);
                 Ok(PlannedRows { node, width: 0, retracts: false, growing: Default::default(), keys })
             }
-            RowOperator::Scan(scan) => self.scan(scan, wants_order),
+            RowOperator::Scan(scan) => self.scan(scan, wants_order || ViewBug::OtherLowering.is_planted()),
             RowOperator::Topology(_, select) => Err(select.span.error(
                 "a view has no WINDOW and no PARTITION BY; group by DATE_BIN(INTERVAL '1 minute', ROWTIME), or use CREATE TABLE … AS",
             )),
@@ -101,9 +73,9 @@ impl OperatorGraph<'_> {
             // Two keys of bytes can have the same text.
             let is_exact = relation.window.is_none() && !source.fields.contains(&SourceField::KeyText);
             rows.keys = UniqueKeys::of(key.filter(|_| is_exact));
-            let mut operator = TableScan::new(source, self.next_map(), wants_order);
-            operator.needs_keys = scan.needs_keys;
-            operator.prefilter = scan.prefilter.iter().filter(|test| !test.needs_inputs()).cloned().collect();
+            let prefilter = scan.prefilter.iter().filter(|test| !test.needs_inputs()).cloned().collect();
+            let operator =
+                PlanOperator::TableScan { source, keeps_order: wants_order, needs_keys: scan.needs_keys, prefilter };
             rows.node = self.add(operator, &[], format!("read {topic}: keeps the last row of each key"))?;
         } else {
             let has = |wanted: &&str| relation.value.columns.iter().any(|(name, _)| name.eq_ignore_ascii_case(wanted));
@@ -111,9 +83,9 @@ impl OperatorGraph<'_> {
                 format!("The topic {topic} has the change events of a database, and the view counts each of them. For the present rows, write AS OF NOW behind its name.")
             }));
             rows.growing.insert(topic.clone());
-            rows.node = self.add(StreamScan::new(source, wants_order), &[], format!("read {topic}"))?;
+            let operator = PlanOperator::StreamScan { source, keeps_order: wants_order };
+            rows.node = self.add(operator, &[], format!("read {topic}"))?;
         }
-        self.scans.entry(topic.clone()).or_default().push(rows.node);
         Ok(rows)
     }
 
@@ -121,7 +93,7 @@ impl OperatorGraph<'_> {
     fn combine(
         &mut self,
         parts: &[(SetOperator, RowOperator)],
-        types: &Arc<[SqlType]>,
+        types: &[SqlType],
         keeps_order: bool,
     ) -> Checked<PlannedRows> {
         let counted =
@@ -131,7 +103,7 @@ impl OperatorGraph<'_> {
         if counted > 0 {
             let operators = Vec::from_iter(parts[..counted].iter().map(|(operator, _)| *operator));
             let retracts = operators.contains(&SetOperator::Except) || inputs[..counted].iter().any(|it| it.retracts);
-            let operator = SetOperation { operators, types: types.clone(), map: self.next_map(), keeps_order };
+            let operator = PlanOperator::SetOperation { operators, types: types.to_vec(), keeps_order };
             let node = self.add(operator, &Vec::from_iter(&inputs[..counted]), "combine: keeps each different row")?;
             let keys = UniqueKeys::of([(0..types.len()).collect()]);
             inputs.splice(
@@ -142,7 +114,7 @@ impl OperatorGraph<'_> {
         if let [only] = &inputs[..] {
             return Ok(only.clone());
         }
-        let node = self.add(UnionAll { keeps_order }, &Vec::from_iter(&inputs), "combine")?;
+        let node = self.add(PlanOperator::UnionAll { keeps_order }, &Vec::from_iter(&inputs), "combine")?;
         let retracts = inputs.iter().any(|input| input.retracts);
         let growing = inputs.into_iter().flat_map(|input| input.growing).collect();
         Ok(PlannedRows { node, width: types.len(), retracts, growing, keys: UniqueKeys::default() })

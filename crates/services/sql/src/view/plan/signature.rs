@@ -1,4 +1,7 @@
-//! A digest of all that decides the layout of a view's state. If a release plans a view otherwise, it does not use the old state.
+//! The signature that the state of a view without a stored plan has noted. If it differs, the view does not use that state.
+//!
+//! Releases have stored this digest, so its input never changes. That includes the `Debug` output within it, of which
+//! `tests/plans/text_views.txt` has each variant.
 
 use crate::expression::{Expression, Operator};
 use crate::finite::{FiniteStatement, RowOperator, RowStep};
@@ -8,7 +11,7 @@ use crate::view::state::digest;
 use data_encoding::HEXLOWER;
 use ottla_connector::Value;
 
-pub(super) fn signature(statement: &FiniteStatement) -> String {
+pub(crate) fn text_signature(statement: &FiniteStatement) -> String {
     let all = statement.subqueries.iter().map(|(rows, _)| rows).chain([&statement.query.rows]);
     HEXLOWER.encode(&digest(listed(all.map(of_rows)).as_bytes()))
 }

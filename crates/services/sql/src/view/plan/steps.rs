@@ -3,6 +3,7 @@
 use super::graph::{OperatorGraph, PlannedRows};
 use super::inputs::RowPlanner;
 use super::keys::{KeyColumns, UniqueKeys, column_of, source_of};
+use super::stored::PlanOperator;
 use crate::error::{Checked, Span};
 use crate::expression::{Expression, Operator};
 use crate::finite::{RowOperator, RowStep};
@@ -10,7 +11,7 @@ use crate::functions::{FunctionBody, RankFunction};
 use crate::plan::Grouping;
 use crate::syntax::tree::Comparison;
 use crate::types::SqlType;
-use crate::view::operators::{GroupOperator, OverOperator, StatelessStep, TopOperator, TopRule, ViewAggregate};
+use crate::view::operators::{TopRule, ViewAggregate};
 use std::ops::Range;
 
 pub(super) struct StepPlanner<'g, 'a> {
@@ -28,13 +29,13 @@ impl StepPlanner<'_, '_> {
                     Some((input, call, count)) => self.numbered(input, call.clone(), count)?,
                     None => self.input(input, self.wants_order)?,
                 };
-                self.filter(rows, tests, RowStep::Filter)
+                self.filter(rows, tests, |tests| PlanOperator::Filter { tests })
             }
             RowStep::Prefilter(tests) => {
                 // The same tests follow later, and a subquery would keep the rows that they spare.
                 let tests = Vec::from_iter(tests.iter().filter(|test| !test.has_subquery()).cloned());
                 let rows = self.input(input, self.wants_order)?;
-                self.filter(rows, &tests, RowStep::Prefilter)
+                self.filter(rows, &tests, |tests| PlanOperator::Prefilter { tests })
             }
             RowStep::Pick(positions) => {
                 let rows = self.input(input, self.wants_order)?;
@@ -54,7 +55,7 @@ impl StepPlanner<'_, '_> {
                 let column = |at| Expression::leaf(Operator::Column(at), SqlType::Null, Span::default());
                 let keys = positions.clone().map(column).collect();
                 let rule =
-                    TopRule { keys, types: types.clone(), wanted: wanted.clone(), takes_any, ..TopRule::default() };
+                    TopRule { keys, types: types.to_vec(), wanted: wanted.clone(), takes_any, ..TopRule::default() };
                 let rows = self.top(&rows, rule)?;
                 let selected: Option<KeyColumns> = positions.clone().map(|at| last_copy(input, at)).collect();
                 Ok(PlannedRows { keys: rows.keys.and(selected.filter(|_| *wanted == (0..1))), ..rows })
@@ -75,14 +76,14 @@ impl StepPlanner<'_, '_> {
         &mut self,
         mut rows: PlannedRows,
         tests: &[Expression],
-        step: fn(Vec<Expression>) -> RowStep,
+        operator: fn(Vec<Expression>) -> PlanOperator,
     ) -> Checked<PlannedRows> {
         let width = rows.width;
         for stage in tests.chunk_by(|test, next| !next.needs_inputs() || test.reads_now() && !next.has_subquery()) {
             let mut stage = stage.to_vec();
             let expires = stage.iter().any(Expression::expires);
             rows = self.with_inputs(rows, stage.iter_mut().collect())?;
-            rows.node = self.graph.add(StatelessStep { step: step(stage), keeps_order: false }, &[&rows], "filter")?;
+            rows.node = self.graph.add(operator(stage), &[&rows], "filter")?;
             rows.growing.retain(|_| !expires);
             rows = self.graph.pick(rows, (0..width).collect())?;
         }
@@ -93,18 +94,23 @@ impl StepPlanner<'_, '_> {
         let rows = self.input(input, self.wants_order)?;
         let own = 0..rows.width;
         let rows = self.with_inputs(rows, step.expressions_mut())?;
-        let (width, keys, kept, label) = match &step {
+        let (width, keys, kept, label, operator) = match step {
             RowStep::Project(outputs) => {
                 let sources = Vec::from_iter(outputs.iter().map(|output| column_of(&output.value)));
-                (outputs.len(), rows.keys.moved(&sources), (0..outputs.len()).collect(), "")
+                let width = outputs.len();
+                (width, rows.keys.moved(&sources), (0..width).collect(), "", PlanOperator::Project { outputs })
             }
             RowStep::Explode(arrays) => {
                 let width = rows.width + arrays.len();
-                (width, UniqueKeys::default(), own.chain(rows.width..width).collect(), "explode")
+                let operator = PlanOperator::Explode { arrays, keeps_order: self.wants_order };
+                (width, UniqueKeys::default(), own.chain(rows.width..width).collect(), "explode", operator)
             }
-            _ => (rows.width, rows.keys.clone(), own.collect(), ""),
+            RowStep::Sort(orders, _) => {
+                (rows.width, rows.keys.clone(), own.collect(), "", PlanOperator::Sort { orders })
+            }
+            _ => unreachable!("the caller has chosen one of these steps"),
         };
-        let node = self.graph.add(StatelessStep { step, keeps_order: self.wants_order }, &[&rows], label)?;
+        let node = self.graph.add(operator, &[&rows], label)?;
         self.graph.pick(PlannedRows { node, width, keys, ..rows }, kept)
     }
 
@@ -128,7 +134,13 @@ impl StepPlanner<'_, '_> {
             UniqueKeys::default()
         };
         let width = count + aggregates.len();
-        let operator = GroupOperator::new(&grouping, rollup, aggregates, self.graph.next_map(), self.wants_order);
+        let operator = PlanOperator::Group {
+            keys: grouping.keys,
+            aggregates: grouping.aggregates,
+            rollup: rollup.clone(),
+            retracts: rows.retracts,
+            keeps_order: self.wants_order,
+        };
         let node = self.graph.add(operator, &[&rows], label)?;
         Ok(PlannedRows { node, width, retracts: true, growing: Default::default(), keys })
     }
@@ -142,8 +154,11 @@ impl StepPlanner<'_, '_> {
         while let Some(stage) = stages.next() {
             self.graph.keep(&rows);
             let keeps_order = self.wants_order || stages.peek().is_some();
-            let operator =
-                OverOperator::new(stage.to_vec(), partition_of(&stage[0]).len(), self.graph.next_map(), keeps_order);
+            let operator = PlanOperator::Over {
+                calls: stage.to_vec(),
+                partition_keys: partition_of(&stage[0]).len(),
+                keeps_order,
+            };
             let label = "compute OVER: keeps all rows; each change of a partition reads its rows";
             rows.node = self.graph.add(operator, &[&rows], label)?;
             rows.width += stage.len();
@@ -189,7 +204,7 @@ impl StepPlanner<'_, '_> {
         let width = rows.width + usize::from(rule.is_numbered);
         let retracts = rows.retracts || !rule.takes_any;
         let rule = TopRule { retracts: rows.retracts, keeps_order: self.wants_order, ..rule };
-        let node = self.graph.add(TopOperator::new(rule, self.graph.next_map()), &[rows], label)?;
+        let node = self.graph.add(PlanOperator::Top(rule), &[rows], label)?;
         Ok(PlannedRows { node, width, retracts, growing: Default::default(), keys })
     }
 }

@@ -1,0 +1,87 @@
+//! Makes the operators of a stored plan. It decides nothing, so each release makes the same ones.
+
+use super::keys::KeyColumns;
+use super::stored::{PlanNode, PlanOperator, StoredPlan};
+use crate::bare::ResultColumn;
+use crate::error::Span;
+use crate::expression::SubqueryResult;
+use crate::finite::RowStep;
+use crate::plan::Grouping;
+use crate::types::TimeRules;
+use crate::view::operators::{
+    ClockOperator, GroupOperator, JoinOperator, LookupOperator, OneRow, OperatorNode, OverOperator, SetOperation,
+    StatelessStep, StreamScan, TableScan, TopOperator, UnionAll, ViewAggregate, ViewClock, ViewOperator,
+};
+use crate::view::state::StateMap;
+use std::collections::BTreeMap;
+
+/// The operators of a view before their first change. [`StoredPlan`] describes most fields.
+pub(crate) struct ViewPlan {
+    pub(crate) columns: Vec<ResultColumn>,
+    pub(crate) keys: Vec<KeyColumns>,
+    /// A state fits this plan only if it has noted this signature.
+    pub(crate) signature: String,
+    pub(in crate::view) times: TimeRules,
+    pub(crate) lines: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+    pub(in crate::view) nodes: Vec<OperatorNode>,
+    pub(in crate::view) root: usize,
+    /// The operators that read each topic.
+    pub(in crate::view) scans: BTreeMap<String, Vec<usize>>,
+}
+
+impl ViewPlan {
+    pub(crate) fn new(plan: StoredPlan, signature: String, clock: ViewClock) -> ViewPlan {
+        let StoredPlan { columns, keys, times, nodes: planned, root, lines, warnings } = plan;
+        let mut nodes: Vec<OperatorNode> = Vec::new();
+        let mut scans: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+        for (position, PlanNode { operator, inputs }) in planned.into_iter().enumerate() {
+            if let Some(topic) = operator.topic() {
+                scans.entry(topic.clone()).or_default().push(position);
+            }
+            inputs.into_iter().zip(0..).for_each(|(input, number)| nodes[input].readers.push((position, number)));
+            let operator = running(operator, StateMap::of_operator(position as u16), clock);
+            nodes.push(OperatorNode { operator, readers: Vec::new() });
+        }
+        ViewPlan { columns, keys, signature, times, lines, warnings, nodes, root, scans }
+    }
+}
+
+fn running(operator: PlanOperator, map: StateMap, clock: ViewClock) -> Box<dyn ViewOperator> {
+    let stateless = |step| Box::new(StatelessStep { step, keeps_order: false });
+    match operator {
+        PlanOperator::OneRow => Box::new(OneRow),
+        PlanOperator::StreamScan { source, keeps_order } => Box::new(StreamScan::new(source, keeps_order)),
+        PlanOperator::TableScan { source, keeps_order, needs_keys, prefilter } => {
+            let mut scan = TableScan::new(source, map, keeps_order);
+            scan.needs_keys = needs_keys;
+            scan.prefilter = prefilter;
+            Box::new(scan)
+        }
+        PlanOperator::Filter { tests } => stateless(RowStep::Filter(tests)),
+        PlanOperator::Prefilter { tests } => stateless(RowStep::Prefilter(tests)),
+        PlanOperator::Project { outputs } => stateless(RowStep::Project(outputs)),
+        PlanOperator::Pick { positions } => stateless(RowStep::Pick(positions)),
+        PlanOperator::Sort { orders } => stateless(RowStep::Sort(orders, usize::MAX)),
+        PlanOperator::Explode { arrays, keeps_order } => {
+            Box::new(StatelessStep { step: RowStep::Explode(arrays), keeps_order })
+        }
+        PlanOperator::Join { join, keeps_order } => Box::new(JoinOperator { join, map, keeps_order }),
+        PlanOperator::UnionAll { keeps_order } => Box::new(UnionAll { keeps_order }),
+        PlanOperator::SetOperation { operators, types, keeps_order } => {
+            Box::new(SetOperation { operators, types: types.into(), map, keeps_order })
+        }
+        PlanOperator::Group { keys, aggregates, rollup, retracts, keeps_order } => {
+            let aggregates = aggregates.into_iter().map(|call| ViewAggregate::new(call, retracts)).collect();
+            Box::new(GroupOperator::new(&Grouping::by(keys), &rollup, aggregates, map, keeps_order))
+        }
+        PlanOperator::Over { calls, partition_keys, keeps_order } => {
+            Box::new(OverOperator::new(calls, partition_keys, map, keeps_order))
+        }
+        PlanOperator::Top(rule) => Box::new(TopOperator::new(rule, map)),
+        PlanOperator::Lookup { usage, keys, operands } => {
+            Box::new(LookupOperator::new(SubqueryResult::new(usage, Span::default(), keys), operands, map))
+        }
+        PlanOperator::Clock(watch) => Box::new(ClockOperator::new(watch, map, clock)),
+    }
+}
