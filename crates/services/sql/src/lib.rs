@@ -11,6 +11,7 @@
 
 mod bare;
 mod budget;
+mod captured;
 mod catalog;
 mod define;
 mod error;

@@ -214,6 +214,7 @@ impl TopicSurvey {
             time: None,
             partitioner: None,
             has_delayed_rows: false,
+            captured: None,
         })
     }
 }

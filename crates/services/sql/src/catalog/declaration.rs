@@ -45,6 +45,7 @@ pub(crate) fn declared(
         time: None,
         partitioner: options.partitioner()?,
         has_delayed_rows: false,
+        captured: None,
     };
     add_columns(&mut relation, create, types)?;
     for part in [Part::Key, Part::Value] {

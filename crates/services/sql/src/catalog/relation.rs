@@ -1,6 +1,7 @@
 //! A stream or a table, and the statement that declares it.
 
-use crate::formats::{PartEncoding, PartLayout, ProtobufNulls, RecordFormat};
+use super::captured::CapturedTable;
+use crate::formats::{NameCase, PartEncoding, PartLayout, ProtobufNulls, RecordFormat};
 use crate::syntax::tree::RelationKind;
 use crate::syntax::{quoted_name, quoted_text};
 use crate::types::SqlType;
@@ -32,6 +33,9 @@ pub(crate) struct Relation {
     pub(crate) partitioner: Option<Partitioner>,
     /// Whether an outer join writes some of its rows long after their time. Only a bare query is told that here.
     pub(crate) has_delayed_rows: bool,
+    /// Only a topic with the change events of a database has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) captured: Option<Box<CapturedTable>>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
@@ -107,6 +111,34 @@ impl Relation {
     /// Returns whether its columns are a guess from samples of plain JSON.
     pub(crate) fn is_inferred(&self) -> bool {
         self.is_undeclared() && self.value.encoding.format == RecordFormat::Json
+    }
+
+    pub(crate) fn value_position(&self, name: &str) -> Option<usize> {
+        self.value.columns.iter().position(|(own, _)| own == name)
+    }
+
+    /// Returns the fields of `after`, if this is a topic without a declaration that has the change events of a database.
+    pub(crate) fn changed_fields(&self) -> Option<&[(String, SqlType)]> {
+        self.value_position("before").and(self.value_position("op")).filter(|_| self.is_undeclared())?;
+        let SqlType::Struct(fields) = &self.value.columns[self.value_position("after")?].1 else { return None };
+        Some(fields)
+    }
+
+    /// Returns the positions of the primary key among [`Relation::changed_fields`].
+    pub(crate) fn primary_key(&self) -> Option<Vec<usize>> {
+        let key = self.captured.as_ref()?.key.as_ref().filter(|key| key.is_in_rows)?;
+        key.fields.iter().map(|name| self.changed_fields()?.iter().position(|(own, _)| own == name)).collect()
+    }
+
+    /// Returns the relation with a column for each field of its keys. Such a key stays the same when its schema changes.
+    pub(crate) fn with_captured_key(&self) -> Relation {
+        let Some(key) = self.captured.as_ref().and_then(|table| table.key.as_ref()) else { return self.clone() };
+        let column = |name: &String| {
+            let fields = self.changed_fields().filter(|_| key.is_in_rows).unwrap_or_default();
+            fields.iter().find(|(own, _)| own == name).cloned().unwrap_or_else(|| (name.clone(), SqlType::String))
+        };
+        let encoding = PartEncoding { case: NameCase::Exact, ..PartEncoding::of(key.format) };
+        Relation { key: PartLayout { encoding, columns: key.fields.iter().map(column).collect() }, ..self.clone() }
     }
 
     /// Returns the word by which messages call it.

@@ -48,6 +48,7 @@ pub(super) fn derived(
         time: None,
         partitioner: None,
         has_delayed_rows: false,
+        captured: None,
         name,
     };
     if relation.is_key_implicit && relation.key.columns.iter().any(|(_, of)| *of == SqlType::Bytes) {

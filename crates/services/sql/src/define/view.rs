@@ -163,6 +163,7 @@ impl Definer<'_> {
             time: None,
             partitioner: None,
             has_delayed_rows: false,
+            captured: None,
             name,
         };
         relation.name_avro_key();

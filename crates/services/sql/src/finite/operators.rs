@@ -46,8 +46,10 @@ pub(crate) enum RowOperator {
 pub(crate) struct TopicScan {
     pub(crate) source: PlannedSource,
     pub(crate) bounds: RecordBounds,
-    /// Whether a record without a key is an error. Among the changes of a database, it may stand for `TRUNCATE`.
+    /// Whether the records are the change events of a database. The only value of a row is `after` then.
     pub(crate) needs_keys: bool,
+    /// The positions of the fields of `after` that the query uses, once those are known.
+    pub(crate) used_fields: Option<BTreeSet<usize>>,
     /// A table need not keep a row for which one of these is false or null.
     pub(crate) prefilter: Vec<Expression>,
 }
@@ -110,7 +112,13 @@ impl Default for RecordBounds {
 
 impl TopicScan {
     pub(crate) fn of(source: PlannedSource) -> TopicScan {
-        TopicScan { source, bounds: RecordBounds::default(), needs_keys: false, prefilter: Vec::new() }
+        TopicScan {
+            source,
+            bounds: RecordBounds::default(),
+            needs_keys: false,
+            used_fields: None,
+            prefilter: Vec::new(),
+        }
     }
 
     pub(crate) fn is_of_table(&self) -> bool {

@@ -75,6 +75,8 @@ pub(crate) struct PartReader {
     /// Some Protobuf messages as they were written, and with the names of the columns' schema.
     renamed: Vec<[Arc<Schema>; 2]>,
     hidden: Vec<String>,
+    /// The schema of the last record that had one.
+    pub(crate) written: Option<Arc<Schema>>,
 }
 
 impl PartReader {
@@ -105,6 +107,7 @@ impl PartReader {
             newest: OnceCell::new(),
             renamed: Vec::new(),
             hidden,
+            written: None,
         }
     }
 
@@ -120,6 +123,7 @@ impl PartReader {
             RecordFormat::Json => self.read_json(text(bytes)?.trim_ascii())?,
             RecordFormat::ConnectJson => {
                 let Data { schema, value } = self.envelopes.read(text(bytes)?.trim_ascii())?;
+                self.written.clone_from(&schema);
                 import(value, schema.as_deref(), &self.read_as)?
             }
             // The first byte selects the first message of the file.
@@ -236,6 +240,7 @@ impl PartReader {
             self.known.insert(id.clone(), reader);
         }
         let Data { mut schema, mut value } = self.known.get_mut(&id).expect("the reader is known now").decode(bytes)?;
+        self.written.clone_from(&schema);
         let PartEncoding { format, schema_id, is_wrapped, .. } = self.layout.encoding;
         let is_other = |own: &SchemaId| id.as_ref().is_some_and(|named| named.id != *own);
         let own_id = schema_id.map(SchemaId::Number).filter(is_other);

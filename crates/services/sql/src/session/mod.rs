@@ -2,6 +2,7 @@
 
 mod backlog;
 mod by_key;
+mod captured;
 mod catalog_topic;
 mod changes;
 mod dispatch;

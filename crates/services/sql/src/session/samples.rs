@@ -244,7 +244,7 @@ impl TopicCatalog for ClusterTopics {
             return if hint.ends_with('?') { Err(unknown) } else { Ok(None) };
         };
         let StatementSamples { topics, empty, .. } = &mut *self.samples.borrow_mut();
-        let SampledTopic { survey, values, .. } = match topics.entry(topic.name.clone()) {
+        let SampledTopic { survey, values, offsets, .. } = match topics.entry(topic.name.clone()) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => new.insert(self.sample(&topic)?),
         };
@@ -266,7 +266,10 @@ impl TopicCatalog for ClusterTopics {
         };
         *values = Some(value.clone());
         let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-        let relation = Relation { partitions, ..survey.relation(&topic.name, value, purpose, &*self.schemas)? };
+        let mut relation = Relation { partitions, ..survey.relation(&topic.name, value, purpose, &*self.schemas)? };
+        if purpose == Purpose::Bare && relation.changed_fields().is_some() {
+            relation.captured = self.captured_table(&relation, offsets)?.map(Box::new);
+        }
         check_relation(&relation, name.span).map(|()| Some(relation))
     }
 }

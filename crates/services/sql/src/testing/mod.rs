@@ -2,6 +2,8 @@
 
 mod bench;
 #[cfg(test)]
+mod captured;
+#[cfg(test)]
 mod examples;
 #[cfg(test)]
 mod ksqldb;

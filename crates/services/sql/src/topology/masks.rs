@@ -5,7 +5,7 @@ use crate::catalog::Relation;
 use crate::formats::{CodecError, PartReader, RecordFormat, SchemaHeaders, SchemaStore};
 use crate::types::SqlType;
 use ottla_client::data::Part;
-use ottla_connector::Value;
+use ottla_connector::{Schema, Value};
 use ottla_search::display::{MASKED, Mask};
 use std::sync::Arc;
 
@@ -60,6 +60,10 @@ impl MaskedReader {
 
     pub(super) fn was_usual(&self) -> bool {
         self.reader.as_ref().is_some_and(PartReader::was_usual)
+    }
+
+    pub(super) fn written_schema(&self) -> Option<&Arc<Schema>> {
+        self.reader.as_ref()?.written.as_ref()
     }
 
     /// Like [`PartReader::read`].

@@ -9,7 +9,7 @@ use crate::plan::{PlannedSource, SourceField};
 use crate::types::{Computed, bad};
 use jiff::tz::TimeZone;
 use ottla_client::data::Part;
-use ottla_connector::Value;
+use ottla_connector::{Schema, Value};
 use ottla_search::display::{MASKED, Mask};
 use ottla_streams::{Headers, Record};
 use std::ops::Deref;
@@ -121,6 +121,11 @@ impl RecordReader {
     /// Returns true only if the last value was plain JSON that its inferred columns show as it is.
     pub(crate) fn was_usual(&self) -> bool {
         self.values.was_usual()
+    }
+
+    /// Returns the schema of the last key or value that had one.
+    pub(crate) fn written_schema(&self, part: Part) -> Option<&Arc<Schema>> {
+        if part == Part::Key { &self.keys } else { &self.values }.written_schema()
     }
 
     fn read_key(&mut self, mut bytes: &[u8], headers: SchemaHeaders<'_>) -> Result<SqlRow, CodecError> {

@@ -17,6 +17,7 @@ pub(crate) type ResultRecord = (Vec<u8>, Option<Vec<u8>>);
 pub(crate) struct MemoryStore {
     pub(crate) rows: BTreeMap<Vec<u8>, Vec<u8>>,
     pub(crate) bytes_max: usize,
+    pub(crate) record_bytes_max: usize,
     published: Vec<ResultRecord>,
 }
 
@@ -42,7 +43,12 @@ pub(crate) type EngineMaker<'a> = &'a dyn Fn(ViewClock, ViewRows<MemoryStore>) -
 
 impl Default for MemoryStore {
     fn default() -> MemoryStore {
-        MemoryStore { rows: BTreeMap::new(), bytes_max: usize::MAX, published: Vec::new() }
+        MemoryStore {
+            rows: BTreeMap::new(),
+            bytes_max: usize::MAX,
+            record_bytes_max: usize::MAX,
+            published: Vec::new(),
+        }
     }
 }
 
@@ -68,6 +74,10 @@ impl ViewStore for MemoryStore {
             };
         }
         Ok(())
+    }
+
+    fn record_bytes_max(&mut self, _: usize) -> Done<usize> {
+        Ok(self.record_bytes_max)
     }
 
     fn publish(&mut self, key: &[u8], value: Option<&[u8]>) -> Done {

@@ -222,16 +222,14 @@ fn unnested(
         .map(|()| array)
 }
 
-/// The present table of a database's changes has the columns of `after`.
+/// The present table of a database's changes has the columns of `after` in its newest event.
 fn of_topic(
     relation: Relation,
     source: &SourceName,
     scope: &mut ColumnScope,
     rules: BindingRules<'_>,
 ) -> Checked<RowOperator> {
-    let position = |wanted: &str| relation.value.columns.iter().position(|(name, _)| name == wanted);
-    let after = position("after")
-        .filter(|_| source.is_present && relation.is_undeclared() && position("before").and(position("op")).is_some());
+    let after = relation.value_position("after").filter(|_| source.is_present && relation.changed_fields().is_some());
     let Some((at, whole @ SqlType::Struct(fields))) = after.map(|at| (at, &relation.value.columns[at].1)) else {
         let mut planned = PlannedSource::add(scope, source, relation, rules)?;
         planned.keep_fields(|_| true, Purpose::Bare);
@@ -243,12 +241,17 @@ fn of_topic(
     let planned =
         PlannedSource { is_present: true, ..PlannedSource::of(relation.clone(), vec![SourceField::Value(at)]) };
     let scan = RowOperator::Scan(TopicScan { needs_keys: true, ..TopicScan::of(planned) }.into());
-    let rows = scan.filtered(vec![exists]).with_values(
-        fields.iter().enumerate().map(|(at, (_, of))| row.clone().within(Operator::Field(at), of.clone())),
-    );
+    let mut fields = Vec::from_iter(fields.iter().enumerate());
+    if let Some(table) = &relation.captured {
+        fields =
+            table.columns.iter().filter_map(|name| fields.iter().find(|(_, own)| own.0 == *name).copied()).collect();
+    }
+    let rows = scan
+        .filtered(vec![exists])
+        .with_values(fields.iter().map(|(at, (_, of))| row.clone().within(Operator::Field(*at), of.clone())));
     let query = FiniteQuery {
-        columns: fields.iter().map(|(name, of)| ResultColumn { name: name.clone(), of: of.clone() }).collect(),
-        plain_names: fields.iter().map(|(name, _)| name.clone()).collect(),
+        columns: fields.iter().map(|(_, (name, of))| ResultColumn { name: name.clone(), of: of.clone() }).collect(),
+        plain_names: fields.iter().map(|(_, (name, _))| name.clone()).collect(),
         rows,
     };
     let last_segment =

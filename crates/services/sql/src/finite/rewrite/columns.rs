@@ -1,5 +1,6 @@
 //! Removes the values that nothing uses, so that scans do not decode them and operators do not keep them.
 
+use crate::captured::used_fields;
 use crate::expression::Expression;
 use crate::finite::operators::{HashJoin, RowOperator, RowStep, TopicScan};
 use crate::plan::Purpose;
@@ -91,12 +92,15 @@ fn pruned_step(input: RowOperator, mut step: RowStep, used: Positions) -> (RowOp
         RowStep::Filter(_) | RowStep::Prefilter(_) | RowStep::Limit(_) => (Vec::new(), used),
     };
     needed.extend(step.expressions_mut().into_iter().flat_map(|expression| expression.columns()));
-    let (input, mut kept) = if matches!(step, RowStep::Over(_) | RowStep::Sort(..)) {
+    let (mut input, mut kept) = if matches!(step, RowStep::Over(_) | RowStep::Sort(..)) {
         (narrowed(input, &needed), Vec::from_iter(needed))
     } else {
         pruned(input, needed)
     };
     renumber(step.expressions_mut(), &kept);
+    if matches!(step, RowStep::Project(_)) {
+        note_used_fields(&mut input, step.expressions().into_iter().flat_map(used_fields).collect());
+    }
     match &mut step {
         RowStep::Pick(positions) => positions.iter_mut().for_each(|at| *at = position(&kept, *at)),
         RowStep::Distinct(positions, ..) => {
@@ -114,6 +118,21 @@ fn pruned_step(input: RowOperator, mut step: RowStep, used: Positions) -> (RowOp
     }
     kept.extend(made);
     (if is_identity { input } else { input.then(step) }, kept)
+}
+
+/// Only filters stand between a scan of change events and the step that makes columns of the fields of `after`.
+fn note_used_fields(rows: &mut RowOperator, mut used: Positions) {
+    match rows {
+        RowOperator::Scan(scan) if scan.needs_keys => {
+            used.extend(scan.prefilter.iter().flat_map(used_fields));
+            scan.used_fields.get_or_insert(used);
+        }
+        RowOperator::Step(input, RowStep::Filter(tests) | RowStep::Prefilter(tests)) => {
+            used.extend(tests.iter().flat_map(used_fields));
+            note_used_fields(input, used);
+        }
+        _ => {}
+    }
 }
 
 fn renumber<'a>(expressions: impl IntoIterator<Item = &'a mut Expression>, kept: &[usize]) {

@@ -6,6 +6,7 @@ use crate::catalog::Relation;
 use crate::error::{Span, SqlError};
 use crate::expression::{EvaluationRules, Expression, may_meet, meets};
 use crate::finite::operators::{RecordBounds, RowOperator, RowStep};
+use crate::formats::CodecError;
 use crate::plan::OutputColumn;
 use crate::settings::TOLERANCE;
 use crate::syntax::tree::{Select, SourceRows};
@@ -117,6 +118,15 @@ impl From<SqlError> for EarlyEnd {
     }
 }
 
+impl From<CodecError> for EarlyEnd {
+    fn from(error: CodecError) -> EarlyEnd {
+        match error {
+            CodecError::Bad(why) => why.into(),
+            outage @ CodecError::Unavailable(_) => SqlError::new(outage).into(),
+        }
+    }
+}
+
 impl From<BadRecord> for EarlyEnd {
     fn from(why: BadRecord) -> EarlyEnd {
         EarlyEnd::Row(why)
@@ -162,6 +172,7 @@ impl RowExecutor<'_> {
     pub(super) fn run(&self, operator: &RowOperator, take: RowTaker<'_>) -> Flow {
         match operator {
             RowOperator::One => self.settle(take(Vec::new())),
+            RowOperator::Scan(scan) if scan.needs_keys => self.scan_changes(scan, take),
             RowOperator::Scan(scan) => self.scan(scan, take),
             RowOperator::Topology(plan, select) => self.run_topology(plan, select, take),
             RowOperator::TimedJoins(plan, values) => {

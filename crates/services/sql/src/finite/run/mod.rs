@@ -1,5 +1,6 @@
 //! Pushes rows through the operators of a `SELECT` that ends, in the caller's thread.
 
+mod changes;
 mod executor;
 mod frames;
 mod groups;

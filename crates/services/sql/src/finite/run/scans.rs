@@ -2,14 +2,12 @@
 
 use super::executor::{EarlyEnd, Flow, ReadEvent, RowExecutor, RowTaker};
 use crate::bare::{BareQuery, CheckedSchemas, ColumnTimes, FetchedRecord, ResultColumn, ResultSink};
-use crate::error::SqlError;
 use crate::expression::may_meet;
 use crate::finite::operators::{RecordBounds, TopicScan};
-use crate::formats::CodecError;
 use crate::plan::{PlannedSource, QueryPlan};
 use crate::syntax::tree::Select;
 use crate::topology::{SourceRow, SqlRow};
-use crate::types::{RowKey, bad, row_bytes};
+use crate::types::{RowKey, row_bytes};
 use ottla_connector::Value;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -41,9 +39,8 @@ impl RowExecutor<'_> {
         let mut held = self.memory();
         self.each_record(scan, &mut |SourceRow { key, row, .. }| {
             let SqlRow::Values(key) = key else {
-                self.left_out.borrow_mut().keyless += u64::from(!scan.needs_keys);
-                let unplaced = || bad("it has no key, like a TRUNCATE or the change of a table without a primary key");
-                return if scan.needs_keys { Err(unplaced().into()) } else { Ok(()) };
+                self.left_out.borrow_mut().keyless += 1;
+                return Ok(());
             };
             let key_bytes = row_bytes(&key);
             let old = match row {
@@ -62,29 +59,35 @@ impl RowExecutor<'_> {
     }
 
     fn each_record(&self, scan: &TopicScan, take: &mut dyn FnMut(SourceRow) -> Flow) -> Flow {
-        let relation = &scan.source.relation;
         let mut reader = self.surroundings.reader(&scan.source);
-        let row_bytes_max = scan.source.row_estimate();
         let mut checked = CheckedSchemas::default();
-        self.read(&[&relation.topic], &scan.bounds, None, &mut |record| {
-            let FetchedRecord { topic, partition, offset, value, .. } = record;
-            self.budget.admit(row_bytes_max(*value))?;
+        self.each_fetched(scan, &mut |record| {
             let read = reader.read(record);
             self.left_out.borrow_mut().doubts.check_key(&scan.source, record);
             if !reader.was_usual() {
                 self.check_value(&scan.source, record, &mut checked)?;
             }
-            let flow = match read {
-                Ok(row) => take(row),
-                Err(CodecError::Bad(why)) => Err(why.into()),
-                Err(outage @ CodecError::Unavailable(_)) => Err(SqlError::new(outage).into()),
-            };
-            self.settle_of(flow, || format!("the record at offset {offset} of {topic}-{partition}"))
+            take(read?)
+        })
+    }
+
+    /// Names or skips a record for which `take` fails.
+    pub(super) fn each_fetched(&self, scan: &TopicScan, take: &mut dyn FnMut(FetchedRecord<'_>) -> Flow) -> Flow {
+        let row_bytes_max = scan.source.row_estimate();
+        self.read(&[&scan.source.relation.topic], &scan.bounds, None, &mut |record| {
+            let FetchedRecord { topic, partition, offset, value, .. } = record;
+            self.budget.admit(row_bytes_max(*value))?;
+            self.settle_of(take(record), || format!("the record at offset {offset} of {topic}-{partition}"))
         })
     }
 
     /// Ends the run if a record needs wider columns.
-    fn check_value(&self, source: &PlannedSource, record: FetchedRecord<'_>, checked: &mut CheckedSchemas) -> Flow {
+    pub(super) fn check_value(
+        &self,
+        source: &PlannedSource,
+        record: FetchedRecord<'_>,
+        checked: &mut CheckedSchemas,
+    ) -> Flow {
         let wider =
             self.left_out.borrow_mut().doubts.check_value(source, record, checked, &*self.surroundings.schemas)?;
         wider.map_or(Ok(()), |wider| Err(EarlyEnd::Widened(wider.into())))

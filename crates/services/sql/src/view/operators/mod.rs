@@ -3,6 +3,7 @@
 //! An operator retracts only rows that it has passed on, exactly as it passed them. So no row ever has fewer than 0 copies.
 
 mod aggregates;
+mod changes;
 mod clock;
 mod exact_sum;
 mod flow;
@@ -16,6 +17,7 @@ mod stateless;
 mod top;
 
 pub(super) use aggregates::ViewAggregate;
+pub(super) use changes::ChangeScan;
 pub(super) use clock::{ClockOperator, ClockWatch};
 pub(super) use flow::{Downstream, KeyedScan, OperatorNode, StepEnd, StepRules, ViewOperator, count_failure, run_at};
 pub(crate) use flow::{InputRecord, Publication, ViewClock};

@@ -2,11 +2,12 @@
 
 use super::flow::{Downstream, InputRecord, KeyedScan, StepEnd, ViewOperator};
 use crate::bare::FetchedRecord;
+use crate::captured::{RowCondition, UnknownValue};
 use crate::expression::{Expression, may_meet};
 use crate::formats::CodecError;
 use crate::plan::PlannedSource;
 use crate::topology::{RecordReader, SourceRow, SqlRow, read_values, write_values};
-use crate::types::{Computed, bad, compare_rows};
+use crate::types::{Computed, compare_rows};
 use crate::view::planted::ViewBug;
 use crate::view::state::{DeferredMap, StateCursor, StateMap, WeightedRow, damaged, grouped};
 use ottla_connector::{Done, Fault, Value};
@@ -23,14 +24,14 @@ pub(in crate::view) struct StreamScan {
 /// position, and so does a deletion until all partitions are read to their ends.
 pub(in crate::view) struct TableScan {
     source: SourceReader,
-    map: StateMap,
+    pub(super) map: StateMap,
     deletions: DeferredMap,
     confirmed: DeferredMap,
     keeps_order: bool,
-    /// Whether a record without a key cannot be read.
-    pub(in crate::view) needs_keys: bool,
     /// A row that fails these tests counts as deleted.
-    pub(in crate::view) prefilter: Vec<Expression>,
+    prefilter: Vec<Expression>,
+    /// The condition on the rows of a captured table, which may have unknown values.
+    pub(super) captured: Option<RowCondition>,
 }
 
 struct SourceReader {
@@ -42,11 +43,15 @@ struct SourceReader {
 impl SourceReader {
     fn read(&mut self, input: &InputRecord<'_>, out: &Downstream<'_>) -> Done<Computed<SourceRow>> {
         let reader = self.reader.get_or_insert_with(|| out.rules.surroundings.reader(&self.source));
-        match reader.read(input.record) {
-            Ok(row) => Ok(Ok(row)),
-            Err(CodecError::Bad(why)) => Ok(Err(why)),
-            Err(outage @ CodecError::Unavailable(_)) => Err(Fault::Retry(outage.to_string())),
-        }
+        unless_outage(reader.read(input.record))
+    }
+}
+
+pub(super) fn unless_outage<T>(read: Result<T, CodecError>) -> Done<Computed<T>> {
+    match read {
+        Ok(row) => Ok(Ok(row)),
+        Err(CodecError::Bad(why)) => Ok(Err(why)),
+        Err(outage @ CodecError::Unavailable(_)) => Err(Fault::Retry(outage.to_string())),
     }
 }
 
@@ -69,20 +74,35 @@ impl ViewOperator for StreamScan {
 }
 
 impl TableScan {
-    pub(in crate::view) fn new(source: PlannedSource, map: StateMap, keeps_order: bool) -> TableScan {
+    pub(in crate::view) fn new(
+        source: PlannedSource,
+        map: StateMap,
+        keeps_order: bool,
+        prefilter: Vec<Expression>,
+    ) -> TableScan {
         let source = SourceReader { source, reader: None };
         let [deletions, confirmed] = [1, 2].map(|part| DeferredMap::new(map.part(part)));
-        TableScan { source, map, deletions, confirmed, keeps_order, needs_keys: false, prefilter: Vec::new() }
+        TableScan { source, map, deletions, confirmed, keeps_order, prefilter, captured: None }
     }
 
     /// Returns the position in an entry, and the retraction of its row. The entry has the row, its order, its stamp and its partition.
-    fn parts(mut entry: Vec<Value>) -> Done<(Vec<Value>, WeightedRow)> {
+    pub(super) fn parts(mut entry: Vec<Value>) -> Done<(Vec<Value>, WeightedRow)> {
         let position = entry.split_off(entry.len().saturating_sub(2));
         let Some(Value::Bytes(order)) = entry.pop() else { return Err(damaged()) };
         Ok((position, WeightedRow { values: entry, order, weight: -1 }))
     }
 
-    fn replace(
+    /// A row with an unknown value is counted as failed instead, unless its other values rule it out.
+    pub(super) fn emit(&self, change: WeightedRow, out: &mut Downstream<'_>) -> Done {
+        let Some(condition) = &self.captured else { return out.emit(change) };
+        match UnknownValue::failure(&change.values) {
+            None => out.emit(change),
+            Some(why) if condition.admits(&change.values, out.evaluation()) => out.fail(&why, change.weight),
+            Some(_) => Ok(()),
+        }
+    }
+
+    pub(super) fn replace(
         &mut self,
         key: &[Value],
         new: Option<Vec<Value>>,
@@ -111,7 +131,7 @@ impl TableScan {
         if old.as_ref().map(WeightedRow::identity) == new.as_ref().map(WeightedRow::identity) {
             return Ok(());
         }
-        old.into_iter().chain(new).try_for_each(|change| out.emit(change))
+        old.into_iter().chain(new).try_for_each(|change| self.emit(change, out))
     }
 }
 
@@ -131,7 +151,7 @@ impl KeyedScan for TableScan {
             if self.confirmed.get(&key, out.state)?.is_none() {
                 let (_, old) = TableScan::parts(read_values(&entry).ok_or_else(damaged)?)?;
                 out.state.set(&key, None)?;
-                out.emit(old)?;
+                self.emit(old, out)?;
             }
         }
         self.confirmed.drain(out.state, |_, _, _| Ok(()))
@@ -146,9 +166,6 @@ impl ViewOperator for TableScan {
     fn read(&mut self, input: &InputRecord<'_>, out: &mut Downstream<'_>) -> Done<Computed<()>> {
         let (key, row) = match self.source.read(input, out)? {
             Ok(SourceRow { key: SqlRow::Values(key), row, .. }) => (key, row),
-            Ok(_) if self.needs_keys => {
-                return Ok(Err(bad("it has no key, like a TRUNCATE or the change of a table without a primary key")));
-            }
             other => return Ok(other.map(drop)),
         };
         let new = match row {

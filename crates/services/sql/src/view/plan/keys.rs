@@ -1,7 +1,8 @@
 //! The sets of columns in which no two rows are equal. Two nulls count as equal.
 
 use crate::expression::{Expression, Operator};
-use crate::finite::HashJoin;
+use crate::finite::{HashJoin, RowOperator, RowStep};
+use crate::plan::OutputColumn;
 use crate::syntax::tree::JoinKind;
 use std::collections::BTreeSet;
 
@@ -27,6 +28,18 @@ pub(super) fn column_of(key: &Expression) -> Option<usize> {
 /// Returns the column whose equal values are also equal for a partition with this key.
 pub(super) fn source_of(key: &Expression) -> Option<usize> {
     if matches!(key.operator, Operator::SortableTime(_)) { column_of(&key.operands[0]) } else { column_of(key) }
+}
+
+/// Returns the outputs that have the primary key, if they are computed from the `after` of a database's change events.
+pub(super) fn primary_key(input: &RowOperator, outputs: &[OutputColumn]) -> Option<KeyColumns> {
+    match input {
+        RowOperator::Scan(scan) if scan.needs_keys => {
+            let position = |field| outputs.iter().position(|output| output.value.operator == Operator::Field(field));
+            scan.source.relation.primary_key()?.into_iter().map(position).collect()
+        }
+        RowOperator::Step(input, RowStep::Filter(_) | RowStep::Prefilter(_)) => primary_key(input, outputs),
+        _ => None,
+    }
 }
 
 impl UniqueKeys {

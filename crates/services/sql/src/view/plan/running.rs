@@ -3,17 +3,19 @@
 use super::keys::KeyColumns;
 use super::stored::{PlanNode, PlanOperator, StoredPlan};
 use crate::bare::ResultColumn;
+use crate::captured::used_fields;
 use crate::error::Span;
 use crate::expression::SubqueryResult;
 use crate::finite::RowStep;
 use crate::plan::Grouping;
 use crate::types::TimeRules;
 use crate::view::operators::{
-    ClockOperator, GroupOperator, JoinOperator, LookupOperator, OneRow, OperatorNode, OverOperator, SetOperation,
-    StatelessStep, StreamScan, TableScan, TopOperator, UnionAll, ViewAggregate, ViewClock, ViewOperator,
+    ChangeScan, ClockOperator, ClockWatch, GroupOperator, JoinOperator, LookupOperator, OneRow, OperatorNode,
+    OverOperator, SetOperation, StatelessStep, StreamScan, TableScan, TopOperator, UnionAll, ViewAggregate, ViewClock,
+    ViewOperator,
 };
 use crate::view::state::StateMap;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The operators of a view before their first change. [`StoredPlan`] describes most fields.
 pub(crate) struct ViewPlan {
@@ -24,6 +26,8 @@ pub(crate) struct ViewPlan {
     pub(in crate::view) times: TimeRules,
     pub(crate) lines: Vec<String>,
     pub(crate) warnings: Vec<String>,
+    /// The topics whose change events it reads as a table.
+    pub(crate) captured_topics: BTreeSet<String>,
     pub(in crate::view) nodes: Vec<OperatorNode>,
     pub(in crate::view) root: usize,
     /// The operators that read each topic.
@@ -35,28 +39,59 @@ impl ViewPlan {
         let StoredPlan { columns, keys, times, nodes: planned, root, lines, warnings } = plan;
         let mut nodes: Vec<OperatorNode> = Vec::new();
         let mut scans: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-        for (position, PlanNode { operator, inputs }) in planned.into_iter().enumerate() {
+        let mut captured_topics = BTreeSet::new();
+        let used = Vec::from_iter((0..planned.len()).map(|position| fields_used_behind(&planned, position)));
+        for (position, (PlanNode { operator, inputs }, used)) in planned.into_iter().zip(used).enumerate() {
             if let Some(topic) = operator.topic() {
                 scans.entry(topic.clone()).or_default().push(position);
+                captured_topics.extend(used.is_some().then(|| topic.clone()));
             }
             inputs.into_iter().zip(0..).for_each(|(input, number)| nodes[input].readers.push((position, number)));
-            let operator = running(operator, StateMap::of_operator(position as u16), clock);
+            let operator = running(operator, StateMap::of_operator(position as u16), clock, used);
             nodes.push(OperatorNode { operator, readers: Vec::new() });
         }
-        ViewPlan { columns, keys, signature, times, lines, warnings, nodes, root, scans }
+        ViewPlan { columns, keys, signature, times, lines, warnings, captured_topics, nodes, root, scans }
     }
 }
 
-fn running(operator: PlanOperator, map: StateMap, clock: ViewClock) -> Box<dyn ViewOperator> {
+/// Returns the fields of `after` that the operators behind a scan of change events use, up to the one that makes columns of them.
+fn fields_used_behind(nodes: &[PlanNode], mut position: usize) -> Option<BTreeSet<usize>> {
+    let PlanOperator::TableScan { needs_keys: true, prefilter, .. } = &nodes[position].operator else { return None };
+    let mut used = BTreeSet::from_iter(prefilter.iter().flat_map(used_fields));
+    loop {
+        position = nodes.iter().position(|node| node.inputs.first() == Some(&position))?;
+        match &nodes[position].operator {
+            PlanOperator::Filter { tests }
+            | PlanOperator::Prefilter { tests }
+            | PlanOperator::Lookup { operands: tests, .. }
+            | PlanOperator::Clock(ClockWatch { comparisons: tests, .. }) => {
+                used.extend(tests.iter().flat_map(used_fields))
+            }
+            PlanOperator::Pick { positions } if positions.first() == Some(&0) => {}
+            PlanOperator::Project { outputs } => {
+                used.extend(outputs.iter().flat_map(|output| used_fields(&output.value)));
+                return Some(used);
+            }
+            _ => return None,
+        }
+    }
+}
+
+fn running(
+    operator: PlanOperator,
+    map: StateMap,
+    clock: ViewClock,
+    used: Option<BTreeSet<usize>>,
+) -> Box<dyn ViewOperator> {
     let stateless = |step| Box::new(StatelessStep { step, keeps_order: false });
     match operator {
         PlanOperator::OneRow => Box::new(OneRow),
         PlanOperator::StreamScan { source, keeps_order } => Box::new(StreamScan::new(source, keeps_order)),
-        PlanOperator::TableScan { source, keeps_order, needs_keys, prefilter } => {
-            let mut scan = TableScan::new(source, map, keeps_order);
-            scan.needs_keys = needs_keys;
-            scan.prefilter = prefilter;
-            Box::new(scan)
+        PlanOperator::TableScan { source, keeps_order, needs_keys: true, prefilter } => {
+            Box::new(ChangeScan::new(source, map, keeps_order, &prefilter, used))
+        }
+        PlanOperator::TableScan { source, keeps_order, needs_keys: false, prefilter } => {
+            Box::new(TableScan::new(source, map, keeps_order, prefilter))
         }
         PlanOperator::Filter { tests } => stateless(RowStep::Filter(tests)),
         PlanOperator::Prefilter { tests } => stateless(RowStep::Prefilter(tests)),

@@ -2,7 +2,7 @@
 
 use super::graph::{OperatorGraph, PlannedRows};
 use super::inputs::RowPlanner;
-use super::keys::{KeyColumns, UniqueKeys, column_of, source_of};
+use super::keys::{KeyColumns, UniqueKeys, column_of, primary_key, source_of};
 use super::stored::PlanOperator;
 use crate::error::{Checked, Span};
 use crate::expression::{Expression, Operator};
@@ -98,7 +98,8 @@ impl StepPlanner<'_, '_> {
             RowStep::Project(outputs) => {
                 let sources = Vec::from_iter(outputs.iter().map(|output| column_of(&output.value)));
                 let width = outputs.len();
-                (width, rows.keys.moved(&sources), (0..width).collect(), "", PlanOperator::Project { outputs })
+                let keys = rows.keys.moved(&sources).and(primary_key(input, &outputs));
+                (width, keys, (0..width).collect(), "", PlanOperator::Project { outputs })
             }
             RowStep::Explode(arrays) => {
                 let width = rows.width + arrays.len();

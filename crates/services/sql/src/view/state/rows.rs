@@ -37,9 +37,7 @@ pub(crate) trait ViewStore {
     }
 
     /// Returns the most bytes of a key and a value in the result. The next record has `wanted` bytes.
-    fn record_bytes_max(&mut self, _wanted: usize) -> Done<usize> {
-        Ok(usize::MAX)
-    }
+    fn record_bytes_max(&mut self, wanted: usize) -> Done<usize>;
 
     /// Writes a record of the result. None deletes its key.
     fn publish(&mut self, key: &[u8], value: Option<&[u8]>) -> Done;

@@ -1,0 +1,232 @@
+//! Turns change events into the changes of a table, and notices when the definition of that table has changed.
+
+use super::names::{json_names, json_row_names, row_schema, schema_names};
+use super::table::{TableChange, TableHistory};
+use super::unknown::UnknownValue;
+use crate::bare::FetchedRecord;
+use crate::catalog::{CapturedTable, Relation};
+use crate::formats::{CodecError, RecordFormat};
+use crate::plan::{PlannedSource, SourceField};
+use crate::topology::{RecordReader, SourceRow, SqlRow, Surroundings};
+use crate::types::{Computed, SqlType, bad, is_same};
+use ottla_client::data::Part;
+use ottla_connector::changes::{ChangeKind, ChangeValue, NEW_KEY, OLD_KEY, unavailable_field};
+use ottla_connector::{Schema, Value};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+pub(crate) struct ChangeReader {
+    relation: Relation,
+    /// Those of `after`.
+    fields: Vec<(String, SqlType)>,
+    /// The positions of the fields that the query uses. All others are null in its rows.
+    used: BTreeSet<usize>,
+    /// Reads the key, `after` and `op`.
+    events: RecordReader,
+    /// Reads `source`.
+    origins: RecordReader,
+    /// The names of the key's fields, if they are known.
+    key_names: Option<BTreeSet<String>>,
+    primary_key: Vec<usize>,
+    /// The last schema of a key that had those names.
+    checked_key: Option<Arc<Schema>>,
+    /// The last schema of a value, with the fields that it lacks.
+    checked_value: Option<(Arc<Schema>, Vec<AbsentField>)>,
+}
+
+/// A used field that an event does not have.
+#[derive(Clone, Copy)]
+struct AbsentField {
+    position: usize,
+    /// Whether the event has another field in its place.
+    may_be_renamed: bool,
+}
+
+impl ChangeReader {
+    /// The relation must have [`Relation::changed_fields`]. Without `used`, all fields are used.
+    pub(crate) fn new(
+        relation: &Relation,
+        used: Option<&BTreeSet<usize>>,
+        surroundings: &Surroundings,
+    ) -> ChangeReader {
+        let relation = relation.with_captured_key();
+        let reader = |names: &[&str]| {
+            let fields = names.iter().filter_map(|name| relation.value_position(name)).map(SourceField::Value);
+            surroundings.reader(&PlannedSource::of(relation.clone(), fields.collect()))
+        };
+        let key_fields = match &relation.key.columns[..] {
+            all if relation.key.encoding.is_wrapped && relation.key.encoding.format.has_names() => Some(all),
+            [(_, SqlType::Struct(fields))] => Some(&fields[..]),
+            _ => None,
+        };
+        let fields = relation.changed_fields().unwrap_or_default().to_vec();
+        ChangeReader {
+            used: (0..fields.len()).filter(|at| used.is_none_or(|used| used.contains(at))).collect(),
+            fields,
+            events: reader(&["after", "op"]),
+            origins: reader(&["source"]),
+            key_names: key_fields.map(|fields| fields.iter().map(|(name, _)| name.clone()).collect()),
+            primary_key: relation.primary_key().unwrap_or_default(),
+            checked_key: None,
+            checked_value: None,
+            relation,
+        }
+    }
+
+    /// Like [`RecordReader::was_usual`].
+    pub(crate) fn was_usual(&self) -> bool {
+        self.events.was_usual()
+    }
+
+    pub(crate) fn read(
+        &mut self,
+        record: FetchedRecord<'_>,
+        history: &mut TableHistory,
+    ) -> Result<TableChange, CodecError> {
+        let event = self.events.read(record);
+        record.key.map_or(Ok(()), |key| self.check_key(key, history))?;
+        let SourceRow { key, row, .. } = event?;
+        let mut values = if let SqlRow::Values(values) = row { values } else { Vec::new() }.into_iter();
+        let after = values.next();
+        let kind = values.next().and_then(|operation| ChangeKind::of((&operation).text()?));
+        match (kind, key, after) {
+            (Some(ChangeKind::Truncate), ..) => Ok(TableChange::Truncate),
+            (_, SqlRow::Null | SqlRow::Failed(_), _) => {
+                Err(bad("it has no key, like the change of a table without a primary key").into())
+            }
+            (Some(ChangeKind::Put) | None, SqlRow::Values(key), Some(Value::Struct(mut fields))) => {
+                self.check_primary_key(&key, &fields)?;
+                self.mark_unchanged(record, &mut fields);
+                self.mark_absent(record, &mut fields, history)?;
+                Ok(TableChange::Put { key, fields, link: self.link(record, OLD_KEY)? })
+            }
+            (_, SqlRow::Values(key), _) => Ok(TableChange::Delete { key, link: self.link(record, NEW_KEY)? }),
+        }
+    }
+
+    fn link(&mut self, record: FetchedRecord<'_>, header: &str) -> Result<Option<Value>, CodecError> {
+        let origin = record.headers.last(header).map(|_| self.origins.read(record)).transpose()?;
+        Ok(origin.and_then(|origin| origin.row.values().first().cloned()).filter(|source| *source != Value::Null))
+    }
+
+    /// Fails if the key of a row may differ from the key that the same row had in earlier events.
+    fn check_key(&mut self, key: &[u8], history: &mut TableHistory) -> Computed<()> {
+        let Some(expected) = &self.key_names else { return check_key_schema(key, history) };
+        let schema = self.events.written_schema(Part::Key);
+        let names = match schema {
+            Some(schema) if self.checked_key.as_ref().is_some_and(|known| Arc::ptr_eq(known, schema)) => return Ok(()),
+            Some(schema) => Some(schema_names(schema).into_iter().map(str::to_owned).collect()),
+            None => json_names(key).filter(|_| self.relation.key.encoding.format == RecordFormat::Json),
+        };
+        if let Some(names) = names.map(BTreeSet::from_iter).filter(|names| names != expected) {
+            let [own, expected] = [&names, expected].map(|names| Vec::from_iter(names.iter().cloned()).join(", "));
+            return Err(bad(format!(
+                "its key has ({own}) instead of ({expected}), so the table has got another primary key. Empty the topic, take a new snapshot of the table, and create each view anew"
+            )));
+        }
+        self.checked_key = schema.cloned();
+        Ok(())
+    }
+
+    /// A view relies on no two rows having the same values in these columns.
+    fn check_primary_key(&self, key: &[Value], fields: &[Value]) -> Computed<()> {
+        let differs = |(at, own): &(&usize, &Value)| {
+            self.used.contains(*at)
+                && fields.get(**at).is_some_and(|field| !is_same(field, own) && !field.is_placeholder())
+        };
+        let different = self.primary_key.iter().zip(key).find(differs);
+        different.map_or(Ok(()), |(at, _)| Err(bad(format!("its key and its row differ in {}", self.fields[*at].0))))
+    }
+
+    fn mark_unchanged(&self, record: FetchedRecord<'_>, fields: &mut [Value]) {
+        let is_marked =
+            |name: &str| record.headers.iter().any(|it| unavailable_field(it.name.as_bytes()) == Some(name.as_bytes()));
+        for (at, (field, (name, _))) in fields.iter_mut().zip(&self.fields).enumerate() {
+            if !self.used.contains(&at) {
+                *field = Value::Null;
+            } else if (&*field).is_placeholder() || is_marked(name) {
+                *field = UnknownValue::unchanged(name);
+            }
+        }
+    }
+
+    /// An event lacks a column because that was dropped before the event, or added after it.
+    fn mark_absent(
+        &mut self,
+        record: FetchedRecord<'_>,
+        fields: &mut [Value],
+        history: &mut TableHistory,
+    ) -> Computed<()> {
+        let absent = self.absent_fields(record);
+        let table = self.relation.captured.as_ref();
+        for at in self.used.iter().filter(|at| table.is_none() && absent.iter().all(|it| it.position != **at)) {
+            history.has_changed |= !history.seen_ms.contains_key(at);
+            history.seen_ms.entry(*at).or_insert(record.timestamp);
+        }
+        for AbsentField { position, may_be_renamed } in absent {
+            let (name, of) = &self.fields[position];
+            let seen_ms = table.map(|table| table.newest_ms).or(history.seen_ms.get(&position).copied());
+            if seen_ms.is_some_and(|seen_ms| record.timestamp > seen_ms) {
+                return Err(bad(format!(
+                    "the table no longer has the column {name}. If it has a new name, select that AS {name} with OR REPLACE. Otherwise DROP the view, and create it without the column"
+                )));
+            }
+            // Avro gives an old record the default of the newest schema. For `now()`, the connector declares the year 1970 there.
+            let lacks_value = fields[position] == Value::Null || of.is_temporal() || of.has_times();
+            if may_be_renamed || lacks_value && table.is_some_and(|table| table.filled.contains(name)) {
+                fields[position] = UnknownValue::older(name);
+            }
+        }
+        Ok(())
+    }
+
+    fn absent_fields(&mut self, record: FetchedRecord<'_>) -> Vec<AbsentField> {
+        let Some(schema) = self.events.written_schema(Part::Value) else {
+            let is_plain = self.relation.value.encoding.format == RecordFormat::Json;
+            let names = record.value.filter(|_| is_plain).and_then(json_row_names);
+            return names
+                .map_or(Vec::new(), |names| self.absent_among(&Vec::from_iter(names.iter().map(String::as_str))));
+        };
+        if let Some((_, absent)) = self.checked_value.as_ref().filter(|(known, _)| Arc::ptr_eq(known, schema)) {
+            return absent.clone();
+        }
+        let absent = row_schema(schema).map_or(Vec::new(), |row| self.absent_among(&schema_names(row)));
+        self.checked_value = Some((schema.clone(), absent.clone()));
+        absent
+    }
+
+    fn absent_among(&self, names: &[&str]) -> Vec<AbsentField> {
+        let absent = self.used.iter().filter(|at| !names.contains(&&*self.fields[**at].0));
+        let field = |at: &usize| AbsentField {
+            position: *at,
+            may_be_renamed: self
+                .relation
+                .captured
+                .as_ref()
+                .is_some_and(|it| has_other_name(it, &self.fields[*at].0, names)),
+        };
+        absent.map(field).collect()
+    }
+}
+
+/// Returns whether an event has a field that the table has lost, between the same neighbours as a column that the event lacks.
+fn has_other_name(table: &CapturedTable, column: &str, names: &[&str]) -> bool {
+    let neighbour =
+        table.columns.iter().take_while(|own| *own != column).filter(|own| names.contains(&own.as_str())).last();
+    let next = neighbour.and_then(|own| names.iter().position(|name| name == own)).map_or(0, |at| at + 1);
+    names.get(next).is_some_and(|name| table.columns.iter().all(|own| own != name))
+}
+
+/// A view of an earlier release has the bytes of Connect's JSON as its keys, and those begin with their schema.
+fn check_key_schema(key: &[u8], history: &mut TableHistory) -> Computed<()> {
+    match &history.key_schema {
+        Some(schema) if key.starts_with(schema.as_bytes()) => Ok(()),
+        Some(_) => Err(bad("the schema of its key has changed, so its row could count twice; REFRESH the view")),
+        None => {
+            let envelope = str::from_utf8(key).ok().filter(|json| json.starts_with(r#"{"schema":{"#));
+            history.key_schema = envelope.and_then(|json| Some(json.split_once(r#","payload":"#)?.0.to_owned()));
+            history.has_changed |= history.key_schema.is_some();
+            Ok(())
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! Applies changes to the rows of a table. Partitions may be read in any order.
+
+use super::unknown::UnknownValue;
+use crate::types::{Computed, bad};
+use ottla_connector::Value;
+use ottla_connector::changes::ChangeValue;
+use serde::{Deserialize, Serialize};
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+
+const UNORDERED: &str = "a TRUNCATE and a change in another partition have the same timestamp, so their order is unknown. \
+                         Empty the topic, take a new snapshot of the table, and REFRESH each view WITH (ACCEPT_LOSS=true)";
+
+/// A change of the primary key is a delete and a put. Both have the same `link`, which is their position in the database's log.
+pub(crate) enum TableChange {
+    Put { key: Vec<Value>, fields: Vec<Value>, link: Option<Value> },
+    Delete { key: Vec<Value>, link: Option<Value> },
+    Truncate,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct ChangePosition {
+    /// The largest timestamp of the partition so far.
+    pub(crate) stamp: i64,
+    pub(crate) partition: i32,
+}
+
+/// What the reader of a table remembers beside its rows. A view stores it as JSON.
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
+pub(crate) struct TableHistory {
+    truncate: Option<ChangePosition>,
+    /// The schema with which the first key begins, if keys are compared as bytes.
+    pub(super) key_schema: Option<String>,
+    /// For each used field, the timestamp of the first event with it. It is empty if the relation knows its newest event.
+    pub(super) seen_ms: BTreeMap<usize, i64>,
+    /// Each change sets it, and a view that has stored the history resets it.
+    #[serde(skip)]
+    pub(crate) has_changed: bool,
+}
+
+/// The rows of a table by their keys. A row is the fields of `after`.
+pub(crate) trait CapturedRows {
+    type Error;
+
+    fn get(&mut self, key: &[Value]) -> Result<Option<(ChangePosition, Vec<Value>)>, Self::Error>;
+
+    /// Sets or deletes a row. It need not keep a row that the query rules out.
+    fn set(&mut self, key: Vec<Value>, position: ChangePosition, fields: Option<Vec<Value>>)
+    -> Result<(), Self::Error>;
+
+    fn has_any(&mut self, is_wanted: &dyn Fn(ChangePosition) -> bool) -> Result<bool, Self::Error>;
+
+    fn delete_all(&mut self, is_wanted: &dyn Fn(ChangePosition) -> bool) -> Result<(), Self::Error>;
+
+    /// Replaces or deletes a note, and returns the former one. The first half of a changed key leaves one for the second half.
+    fn swap_note(&mut self, name: Vec<Value>, note: Option<Vec<Value>>) -> Result<Option<Vec<Value>>, Self::Error>;
+}
+
+impl ChangePosition {
+    /// Compares a change that is read now with one that was read earlier. Returns `Equal` if their order is unknown.
+    fn after(self, earlier: ChangePosition) -> Ordering {
+        if self.partition == earlier.partition { Ordering::Greater } else { self.stamp.cmp(&earlier.stamp) }
+    }
+}
+
+impl TableHistory {
+    /// Returns why the change cannot be applied. The rows are unchanged then.
+    pub(crate) fn apply<R: CapturedRows>(
+        &mut self,
+        change: TableChange,
+        position: ChangePosition,
+        rows: &mut R,
+    ) -> Result<Computed<()>, R::Error> {
+        match (self.truncate.map_or(Ordering::Greater, |truncate| position.after(truncate)), change) {
+            (Ordering::Less, _) => {}
+            (Ordering::Equal, _) => return Ok(Err(bad(UNORDERED))),
+            (Ordering::Greater, TableChange::Truncate) => {
+                if rows.has_any(&|row| position.after(row).is_eq())? {
+                    return Ok(Err(bad(UNORDERED)));
+                }
+                rows.delete_all(&|row| position.after(row).is_gt())?;
+                self.truncate = Some(position);
+                self.has_changed = true;
+            }
+            (Ordering::Greater, TableChange::Delete { key, link }) => {
+                link.map_or(Ok(()), |link| hand_over(&key, link, rows))?;
+                rows.set(key, position, None)?;
+            }
+            (Ordering::Greater, TableChange::Put { key, mut fields, link }) => {
+                let former = match link {
+                    Some(link) => take_over(&key, link, rows)?,
+                    None if fields.iter().any(is_unchanged) => rows.get(&key)?.map(|(_, former)| former),
+                    None => None,
+                };
+                fill(&mut fields, former.unwrap_or_default());
+                rows.set(key, position, Some(fields))?;
+            }
+        }
+        Ok(Ok(()))
+    }
+}
+
+fn is_unchanged(value: &Value) -> bool {
+    UnknownValue::of(value).is_some_and(|unknown| !unknown.is_older)
+}
+
+/// The state of an earlier release may have a placeholder in the former row.
+fn fill(fields: &mut [Value], former: Vec<Value>) {
+    for (field, former) in fields.iter_mut().zip(former) {
+        if is_unchanged(field) && !(&former).is_placeholder() {
+            *field = former;
+        }
+    }
+}
+
+/// The name of the note that has the old row of a changed key.
+fn departure(link: Value) -> Vec<Value> {
+    vec![link, Value::Boolean(false)]
+}
+
+/// The name of the note that has the new key, if its partition was read first.
+fn arrival(link: Value) -> Vec<Value> {
+    vec![link, Value::Boolean(true)]
+}
+
+/// Passes the values of a row that leaves its key on to the new key.
+fn hand_over<R: CapturedRows>(old_key: &[Value], link: Value, rows: &mut R) -> Result<(), R::Error> {
+    let former = rows.get(old_key)?.map(|(_, former)| former).unwrap_or_default();
+    let Some(new_key) = rows.swap_note(arrival(link.clone()), None)? else {
+        return rows.swap_note(departure(link), Some(former)).map(drop);
+    };
+    let Some((position, mut fields)) = rows.get(&new_key)? else { return Ok(()) };
+    fill(&mut fields, former);
+    rows.set(new_key, position, Some(fields))
+}
+
+/// Returns the row that has left its key for this one.
+fn take_over<R: CapturedRows>(new_key: &[Value], link: Value, rows: &mut R) -> Result<Option<Vec<Value>>, R::Error> {
+    match rows.swap_note(departure(link.clone()), None)? {
+        None => rows.swap_note(arrival(link), Some(new_key.to_vec())).map(|_| None),
+        // A source repeats its last events after a crash, and then the row has its new key already.
+        Some(former) if former.is_empty() => Ok(rows.get(new_key)?.map(|(_, own)| own)),
+        former => Ok(former),
+    }
+}
