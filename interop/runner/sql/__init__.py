@@ -5,7 +5,8 @@ from collections.abc import Callable
 
 from .. import processes
 from ..tally import Tally
-from . import chains, database_views, distinct, errors, failover, judge, kills, order, ordinary, partners, query_files, state, stored, topics, tpc, views
+from . import (captured, chains, database_views, distinct, errors, failover, judge, kills, order, ordinary, partners, query_files, slow_views, state,
+               stored, topics, tpc, views)
 
 Checks = dict[str, Callable[[], None]]
 
@@ -26,6 +27,8 @@ PARTS: dict[str, Callable[[pathlib.Path, argparse.Namespace], Checks]] = {
     "tpch-views": lambda folder, _options: tpc.view_checks(folder, "TPC-H"),
     "nexmark-views": lambda folder, _options: tpc.view_checks(folder, "Nexmark"),
     "database-views": lambda folder, options: database_views.checks(folder, options.rounds),
+    "captured-views": lambda folder, _options: captured.checks(folder),
+    "slow-views": lambda folder, _options: slow_views.checks(folder),
     "stored": lambda folder, _options: stored.checks(folder),
     "kafka": lambda folder, options: judge.checks_with_kafka(folder, options.seed),
     "failover": lambda folder, _options: failover.checks(folder),

@@ -56,6 +56,7 @@ class ViewStory:
         body = json.dumps({"query": "SELECT cents FROM totals WHERE shop = $1", "parameters": ["a"]}).encode()
         lines = map(json.loads, fetch(urllib.request.Request(f"{self.proxy}/sql", body, {"Content-Type": "application/json"})).splitlines())
         equal([line["row"] for line in lines if "row" in line], [{"cents": 10}])
+        equal(self._records("totals"), self._records("TOTALS"))
         queries = self.site.queries()
         shown, masked = (re.findall(r"<td[^>]*>(.*?)</td>", fetch(f"{self.console}/~sql/queries/{queries[view]['QUERY']}")) for view in ("TOTALS", "BEST"))
         equal(sorted(shown), ["10", "7", "a", "b"])
@@ -84,6 +85,29 @@ class ViewStory:
         equal(site.try_sql("SELECT * FROM shares").stderr, "")
         site.sql("DROP VIEW shares DELETE TOPIC")
         equal([topic for topic in site.topics() if "shares" in topic.lower()], [])
+
+    def paused(self) -> None:
+        site = self.site
+        site.tool("connectors", "--connect", f"http://{site.workers[0].id}", "pause", "totals")
+        site.until_state("PAUSED", "TOTALS")
+        for select in "SELECT cents FROM totals WHERE shop = 'a'", "SELECT * FROM best":
+            contains(site.try_sql(select).stderr, "The view TOTALS is paused. Its rows are")
+            contains(site.refused(f"SET 'select.stale.rows'='fail'; {select}"), "the view TOTALS is paused")
+        site.sql("RESUME totals")
+        site.until_state("RUNNING", "TOTALS")
+        equal(site.rows("SET 'select.stale.rows'='fail'; SELECT * FROM best"), [("a", 10)])
+
+    def large_row(self) -> None:
+        site = self.site
+        site.create_topic("notes")
+        site.create_topic("LONG_NOTES", 1, "cleanup.policy=compact", "max.message.bytes=2000")
+        site.produce("notes", [{"key": key, "value": json.dumps({"k": key, "text": "x" * size})} for key, size in (("a", 1), ("b", 3000))])
+        site.sql("CREATE MATERIALIZED VIEW long_notes AS SELECT k, text FROM notes AS OF NOW")
+        equal(site.rows("SELECT k FROM long_notes"), [("a",)])
+        contains(site.try_sql("SELECT k FROM long_notes").stderr, "raise max.message.bytes")
+        site.produce("notes", [{"key": "b", "value": json.dumps({"k": "b", "text": "x"})}])
+        site.until_rows("SELECT k FROM long_notes", [("a",), ("b",)])
+        equal(site.try_sql("SELECT k FROM long_notes; DROP VIEW long_notes DELETE TOPIC").stderr.count("leaves out"), 0)
 
     def long_pause(self) -> None:
         """The pause outlasts the tombstone of a table, and the offsets of the view's group."""
@@ -177,6 +201,8 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "a view goes on after a kill of its worker and its node": story.kill,
             "a view reads an added partition": story.added_partition,
             "a row whose expression fails is reported until it is corrected": story.failed_row,
+            "each read warns of a paused view in its chain, or fails by a setting": story.paused,
+            "a row that is too large for a record is reported until it shrinks": story.large_row,
             "a view finds a deletion that compaction has removed during its pause": story.long_pause,
             "a view goes on exactly from the middle of a slow batch": story.slow_batch,
             "REFRESH writes no unchanged row, and OR REPLACE writes the differences": story.refresh,

@@ -35,7 +35,7 @@ const RULES: SuiteTable = &[
     ("ksqldb-cases", "test -d \"$KSQLDB_CASES\" || exit 77; cargo test --release -p ottla-sql --lib ksqldb -- --ignored --nocapture"),
     ("sql-duckdb", "interop/run sql --only files,duckdb --rounds 30"),
     ("sql-tpc", "interop/run sql --only tpch,tpcds"),
-    ("sql-views", "interop/run sql --only tpch-views,nexmark-views,database-views"),
+    ("sql-views", "interop/run sql --only tpch-views,nexmark-views,database-views,captured-views,slow-views"),
     ("drill", "interop/run drill --seed 5 --rounds 3 --minutes 2"),
     ("drill-upgrade", "interop/run drill --rounds 1 --only upgrade"),
     ("growing-kafka", "interop/run growing --server kafka"),

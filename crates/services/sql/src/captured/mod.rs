@@ -13,7 +13,7 @@ mod survey;
 mod table;
 mod unknown;
 
-pub(crate) use reader::ChangeReader;
+pub(crate) use reader::{ChangeError, ChangeReader};
 pub(crate) use survey::{captured_table, shows_columns};
 pub(crate) use table::{CapturedRows, ChangePosition, TableChange, TableHistory};
 pub(crate) use unknown::{RowCondition, UnknownValue, used_fields};

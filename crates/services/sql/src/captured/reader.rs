@@ -1,7 +1,7 @@
 //! Turns change events into the changes of a table, and notices when the definition of that table has changed.
 
 use super::names::{json_names, json_row_names, row_schema, schema_names};
-use super::table::{TableChange, TableHistory};
+use super::table::{ChangePosition, TableChange, TableHistory};
 use super::unknown::UnknownValue;
 use crate::bare::FetchedRecord;
 use crate::catalog::{CapturedTable, Relation};
@@ -11,6 +11,7 @@ use crate::topology::{RecordReader, SourceRow, SqlRow, Surroundings};
 use crate::types::{Computed, SqlType, bad, is_same};
 use ottla_client::data::Part;
 use ottla_connector::changes::{ChangeKind, ChangeValue, NEW_KEY, OLD_KEY, unavailable_field};
+use ottla_connector::data::BadRecord;
 use ottla_connector::{Schema, Value};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,7 +22,7 @@ pub(crate) struct ChangeReader {
     fields: Vec<(String, SqlType)>,
     /// The positions of the fields that the query uses. All others are null in its rows.
     used: BTreeSet<usize>,
-    /// Reads the key, `after` and `op`.
+    /// Reads the key, the used fields of `after`, `op` and perhaps `source.lsn`. So any other column may change its type.
     events: RecordReader,
     /// Reads `source`.
     origins: RecordReader,
@@ -32,6 +33,21 @@ pub(crate) struct ChangeReader {
     checked_key: Option<Arc<Schema>>,
     /// The last schema of a value, with the fields that it lacks.
     checked_value: Option<(Arc<Schema>, Vec<AbsentField>)>,
+}
+
+#[derive(thiserror::Error, Debug)]
+pub(crate) enum ChangeError {
+    #[error(transparent)]
+    Record(#[from] CodecError),
+    /// All later events lack the column too, so skipping this one would not help.
+    #[error("the table of {topic} no longer has the column {column}")]
+    LostColumn { topic: String, column: String, of: SqlType },
+}
+
+impl From<BadRecord> for ChangeError {
+    fn from(why: BadRecord) -> ChangeError {
+        ChangeError::Record(why.into())
+    }
 }
 
 /// A used field that an event does not have.
@@ -50,21 +66,32 @@ impl ChangeReader {
         surroundings: &Surroundings,
     ) -> ChangeReader {
         let relation = relation.with_captured_key();
-        let reader = |names: &[&str]| {
-            let fields = names.iter().filter_map(|name| relation.value_position(name)).map(SourceField::Value);
-            surroundings.reader(&PlannedSource::of(relation.clone(), fields.collect()))
+        let fields = relation.changed_fields().unwrap_or_default().to_vec();
+        let used = BTreeSet::from_iter((0..fields.len()).filter(|at| used.is_none_or(|used| used.contains(at))));
+        let reader = |columns: &[(&str, Option<SqlType>)]| {
+            let mut narrow = relation.clone();
+            let mut positions = Vec::new();
+            for (at, of) in columns.iter().filter_map(|(name, of)| Some((relation.value_position(name)?, of))) {
+                of.iter().for_each(|of| narrow.value.columns[at].1 = of.clone());
+                positions.push(SourceField::Value(at));
+            }
+            surroundings.reader(&PlannedSource::of(narrow, positions))
         };
+        let after = SqlType::Struct(used.iter().map(|at| fields[*at].clone()).collect());
+        let mut columns = vec![("after", Some(after)), ("op", None)];
+        if relation.captured.as_ref().is_some_and(|table| table.keeps_lsn) {
+            columns.push(("source", Some(SqlType::Struct(vec![("lsn".to_owned(), SqlType::BigInt)]))));
+        }
         let key_fields = match &relation.key.columns[..] {
             all if relation.key.encoding.is_wrapped && relation.key.encoding.format.has_names() => Some(all),
             [(_, SqlType::Struct(fields))] => Some(&fields[..]),
             _ => None,
         };
-        let fields = relation.changed_fields().unwrap_or_default().to_vec();
         ChangeReader {
-            used: (0..fields.len()).filter(|at| used.is_none_or(|used| used.contains(at))).collect(),
+            used,
             fields,
-            events: reader(&["after", "op"]),
-            origins: reader(&["source"]),
+            events: reader(&columns),
+            origins: reader(&[("source", None)]),
             key_names: key_fields.map(|fields| fields.iter().map(|(name, _)| name.clone()).collect()),
             primary_key: relation.primary_key().unwrap_or_default(),
             checked_key: None,
@@ -73,35 +100,35 @@ impl ChangeReader {
         }
     }
 
-    /// Like [`RecordReader::was_usual`].
-    pub(crate) fn was_usual(&self) -> bool {
-        self.events.was_usual()
-    }
-
+    /// `stamp` is the largest timestamp of the record's partition so far.
     pub(crate) fn read(
         &mut self,
         record: FetchedRecord<'_>,
+        stamp: i64,
         history: &mut TableHistory,
-    ) -> Result<TableChange, CodecError> {
+    ) -> Result<(TableChange, ChangePosition), ChangeError> {
         let event = self.events.read(record);
         record.key.map_or(Ok(()), |key| self.check_key(key, history))?;
         let SourceRow { key, row, .. } = event?;
         let mut values = if let SqlRow::Values(values) = row { values } else { Vec::new() }.into_iter();
         let after = values.next();
-        let kind = values.next().and_then(|operation| ChangeKind::of((&operation).text()?));
-        match (kind, key, after) {
-            (Some(ChangeKind::Truncate), ..) => Ok(TableChange::Truncate),
+        let operation = values.next().unwrap_or_default();
+        // The row of a snapshot has no position of its own in the log.
+        let lsn = values.next().filter(|_| operation.as_str() != Some("r")).and_then(|it| it.parts().next()?.as_i64());
+        let change = match ((&operation).text().and_then(ChangeKind::of), key, after) {
+            (Some(ChangeKind::Truncate), ..) => TableChange::Truncate,
             (_, SqlRow::Null | SqlRow::Failed(_), _) => {
-                Err(bad("it has no key, like the change of a table without a primary key").into())
+                return Err(bad("it has no key, like the change of a table without a primary key").into());
             }
-            (Some(ChangeKind::Put) | None, SqlRow::Values(key), Some(Value::Struct(mut fields))) => {
+            (Some(ChangeKind::Put) | None, SqlRow::Values(key), Some(Value::Struct(used))) => {
+                let mut fields = self.row(record, used);
                 self.check_primary_key(&key, &fields)?;
-                self.mark_unchanged(record, &mut fields);
                 self.mark_absent(record, &mut fields, history)?;
-                Ok(TableChange::Put { key, fields, link: self.link(record, OLD_KEY)? })
+                TableChange::Put { key, fields, link: self.link(record, OLD_KEY)? }
             }
-            (_, SqlRow::Values(key), _) => Ok(TableChange::Delete { key, link: self.link(record, NEW_KEY)? }),
-        }
+            (_, SqlRow::Values(key), _) => TableChange::Delete { key, link: self.link(record, NEW_KEY)? },
+        };
+        Ok((change, ChangePosition { stamp, partition: record.partition, lsn }))
     }
 
     fn link(&mut self, record: FetchedRecord<'_>, header: &str) -> Result<Option<Value>, CodecError> {
@@ -132,22 +159,22 @@ impl ChangeReader {
     fn check_primary_key(&self, key: &[Value], fields: &[Value]) -> Computed<()> {
         let differs = |(at, own): &(&usize, &Value)| {
             self.used.contains(*at)
-                && fields.get(**at).is_some_and(|field| !is_same(field, own) && !field.is_placeholder())
+                && fields.get(**at).is_some_and(|field| UnknownValue::of(field).is_none() && !is_same(field, own))
         };
         let different = self.primary_key.iter().zip(key).find(differs);
         different.map_or(Ok(()), |(at, _)| Err(bad(format!("its key and its row differ in {}", self.fields[*at].0))))
     }
 
-    fn mark_unchanged(&self, record: FetchedRecord<'_>, fields: &mut [Value]) {
+    /// Returns all fields, with the used ones at their positions.
+    fn row(&self, record: FetchedRecord<'_>, used: Vec<Value>) -> Vec<Value> {
         let is_marked =
             |name: &str| record.headers.iter().any(|it| unavailable_field(it.name.as_bytes()) == Some(name.as_bytes()));
-        for (at, (field, (name, _))) in fields.iter_mut().zip(&self.fields).enumerate() {
-            if !self.used.contains(&at) {
-                *field = Value::Null;
-            } else if (&*field).is_placeholder() || is_marked(name) {
-                *field = UnknownValue::unchanged(name);
-            }
+        let mut fields = vec![Value::Null; self.fields.len()];
+        for (at, value) in self.used.iter().zip(used) {
+            let name = &self.fields[*at].0;
+            fields[*at] = if value.is_placeholder() || is_marked(name) { UnknownValue::unchanged(name) } else { value };
         }
+        fields
     }
 
     /// An event lacks a column because that was dropped before the event, or added after it.
@@ -156,7 +183,7 @@ impl ChangeReader {
         record: FetchedRecord<'_>,
         fields: &mut [Value],
         history: &mut TableHistory,
-    ) -> Computed<()> {
+    ) -> Result<(), ChangeError> {
         let absent = self.absent_fields(record);
         let table = self.relation.captured.as_ref();
         for at in self.used.iter().filter(|at| table.is_none() && absent.iter().all(|it| it.position != **at)) {
@@ -167,9 +194,8 @@ impl ChangeReader {
             let (name, of) = &self.fields[position];
             let seen_ms = table.map(|table| table.newest_ms).or(history.seen_ms.get(&position).copied());
             if seen_ms.is_some_and(|seen_ms| record.timestamp > seen_ms) {
-                return Err(bad(format!(
-                    "the table no longer has the column {name}. If it has a new name, select that AS {name} with OR REPLACE. Otherwise DROP the view, and create it without the column"
-                )));
+                let topic = self.relation.topic.clone();
+                return Err(ChangeError::LostColumn { topic, column: name.clone(), of: of.clone() });
             }
             // Avro gives an old record the default of the newest schema. For `now()`, the connector declares the year 1970 there.
             let lacks_value = fields[position] == Value::Null || of.is_temporal() || of.has_times();

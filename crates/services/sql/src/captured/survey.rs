@@ -6,9 +6,9 @@ use crate::catalog::{CapturedKey, CapturedTable, Relation};
 use crate::formats::{CodecError, RecordFormat};
 use crate::plan::{PlannedSource, SourceField};
 use crate::topology::{RecordReader, SourceRow, Surroundings};
-use crate::types::is_same;
+use crate::types::{SqlType, is_same};
 use ottla_client::data::Part;
-use ottla_connector::Value;
+use ottla_connector::{Schema, Value};
 
 /// Returns whether [`captured_table`] can use a record. In plain JSON, a delete does not show the columns.
 pub(crate) fn shows_columns(relation: &Relation, record: FetchedRecord<'_>) -> bool {
@@ -26,10 +26,18 @@ pub(crate) fn captured_table(
     let row = reader.written_schema(Part::Value).and_then(|envelope| row_schema(envelope));
     let of_schema = row.map(|row| schema_names(row).into_iter().map(str::to_owned).collect());
     let Some(columns) = of_schema.or_else(|| json_row_names((*record.value)?)) else { return Ok(None) };
-    let fields = row.into_iter().flat_map(|row| row.fields());
-    let filled = fields.filter(|field| !field.schema.is_optional || field.schema.default != Value::Null);
-    let filled = filled.map(|field| field.name.to_string()).collect();
-    let table = CapturedTable { newest_ms: record.timestamp, columns, filled, key: None };
+    let names = |is_wanted: fn(&Schema) -> bool| {
+        let fields = row.into_iter().flat_map(|row| row.fields());
+        fields.filter(|field| is_wanted(&field.schema)).map(|field| field.name.to_string()).collect()
+    };
+    let table = CapturedTable {
+        newest_ms: record.timestamp,
+        columns,
+        filled: names(|column| !column.is_optional || column.default != Value::Null),
+        defaulted: names(|column| column.is_optional && column.default != Value::Null),
+        keeps_lsn: relation.partitions > 1 && has_lsn(relation),
+        key: None,
+    };
     let is_masked = surroundings.masks.as_ref().is_some_and(|masks| masks(&relation.topic).touches(Part::Key));
     let Some(key) = key_fields(relation, record, surroundings)?.filter(|_| !is_masked) else { return Ok(Some(table)) };
     for is_in_rows in [true, false] {
@@ -41,6 +49,11 @@ pub(crate) fn captured_table(
         }
     }
     Ok(Some(table))
+}
+
+fn has_lsn(relation: &Relation) -> bool {
+    let source = relation.value_position("source").map(|at| &relation.value.columns[at].1);
+    matches!(source, Some(SqlType::Struct(fields)) if fields.iter().any(|(name, of)| name == "lsn" && *of == SqlType::BigInt))
 }
 
 /// Returns the key with `after` and `before`, and the reader, which knows the schemas also if the values do not fit.

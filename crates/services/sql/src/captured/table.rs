@@ -23,6 +23,8 @@ pub(crate) struct ChangePosition {
     /// The largest timestamp of the partition so far.
     pub(crate) stamp: i64,
     pub(crate) partition: i32,
+    /// The position in PostgreSQL's log, if the table keeps it. `TRUNCATE` locks its table, so no change of that table overlaps it.
+    pub(crate) lsn: Option<i64>,
 }
 
 /// What the reader of a table remembers beside its rows. A view stores it as JSON.
@@ -59,7 +61,12 @@ pub(crate) trait CapturedRows {
 impl ChangePosition {
     /// Compares a change that is read now with one that was read earlier. Returns `Equal` if their order is unknown.
     fn after(self, earlier: ChangePosition) -> Ordering {
-        if self.partition == earlier.partition { Ordering::Greater } else { self.stamp.cmp(&earlier.stamp) }
+        if self.partition == earlier.partition {
+            return Ordering::Greater;
+        }
+        // A restored database may begin a new log, so its positions decide only within one millisecond.
+        let in_log = self.lsn.zip(earlier.lsn).map_or(Ordering::Equal, |(own, earlier)| own.cmp(&earlier));
+        self.stamp.cmp(&earlier.stamp).then(in_log)
     }
 }
 

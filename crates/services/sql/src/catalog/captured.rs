@@ -12,6 +12,10 @@ pub(crate) struct CapturedTable {
     pub(crate) columns: Vec<String>,
     /// The columns that have a default or cannot be null. The database has filled those in rows that are older than the column.
     pub(crate) filled: Vec<String>,
+    /// The columns that have a default and can be null. Connect's converters usually write that default in place of a null.
+    pub(crate) defaulted: Vec<String>,
+    /// Whether each row keeps `source.lsn` of its event. That orders it against a `TRUNCATE` in another partition.
+    pub(crate) keeps_lsn: bool,
     /// None if the keys have no fields that can be read.
     pub(crate) key: Option<CapturedKey>,
 }

@@ -130,12 +130,14 @@ impl Relation {
         key.fields.iter().map(|name| self.changed_fields()?.iter().position(|(own, _)| own == name)).collect()
     }
 
-    /// Returns the relation with a column for each field of its keys. Such a key stays the same when its schema changes.
+    /// Returns the relation with a column for each field of its keys. Such a key stays the same when its schema changes,
+    /// as from `INT` to `BIGINT`.
     pub(crate) fn with_captured_key(&self) -> Relation {
         let Some(key) = self.captured.as_ref().and_then(|table| table.key.as_ref()) else { return self.clone() };
         let column = |name: &String| {
             let fields = self.changed_fields().filter(|_| key.is_in_rows).unwrap_or_default();
-            fields.iter().find(|(own, _)| own == name).cloned().unwrap_or_else(|| (name.clone(), SqlType::String))
+            let of = fields.iter().find(|(own, _)| own == name).map_or(&SqlType::String, |(_, of)| of);
+            (name.clone(), if *of == SqlType::Integer { SqlType::BigInt } else { of.clone() })
         };
         let encoding = PartEncoding { case: NameCase::Exact, ..PartEncoding::of(key.format) };
         Relation { key: PartLayout { encoding, columns: key.fields.iter().map(column).collect() }, ..self.clone() }

@@ -7,15 +7,20 @@ use crate::captured::{captured_table, shows_columns};
 use crate::catalog::{CapturedTable, Relation};
 use crate::error::Checked;
 use crate::topology::Surroundings;
+use ottla_connector::changes::PLACEHOLDER;
 use ottla_net::http::Method;
 use ottla_search::Cursor;
 use ottla_streams::RawRecord;
 use serde_json::Value as Json;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 /// The offsets at the end of each partition in which the newest event is looked for, at first and at last.
 const TAIL_OFFSETS: [i64; 2] = [8, 2000];
+
+/// With one of these, a converter writes a null instead of its field's default.
+const NULL_SETTINGS: [(&str, &str); 2] =
+    [("value.converter.replace.null.with.default", "false"), ("value.converter.ignore.default.for.nullables", "true")];
 
 impl ClusterTopics {
     /// Returns what the newest event among some offsets shows about its table.
@@ -51,23 +56,53 @@ impl ClusterTopics {
 }
 
 impl SqlSession {
-    /// Warns of the captured tables of a view whose `TRUNCATE` does not reach their topics.
-    pub(super) fn warn_of_truncates(&self, topics: &BTreeSet<String>, out: &mut dyn ResultSink) {
+    /// Warns of what the topics of a view's captured tables do not show. Each comes with its used columns that have a default.
+    pub(super) fn warn_of_capture(&self, topics: &BTreeMap<String, BTreeSet<String>>, out: &mut dyn ResultSink) {
         let listed = std::cell::LazyCell::new(|| self.connect.send(Method::GET, "/connectors?expand=info", None));
-        for topic in topics {
+        for (topic, defaulted) in topics {
             let connectors = listed.iter().filter_map(|(_, all)| all.as_object()).flatten();
-            let mut sources =
-                connectors.map(|(name, it)| (name, &it["info"]["config"])).filter(|(_, it)| writes(it, topic));
-            let consequence = format!("the view keeps the rows of {topic} after a TRUNCATE");
-            match sources.clone().find(|(_, config)| skips_truncates(config)) {
-                Some((name, _)) => out.warn(&format!(
-                    "The connector {name} skips truncates, so {consequence}. To follow them, give it skipped.operations=none."
-                )),
-                None if sources.next().is_some() => {}
-                None => out.warn(&format!("Unless its source has skipped.operations=none, {consequence}.")),
-            }
+            let configs = connectors.map(|(name, it)| (name.as_str(), &it["info"]["config"]));
+            let sources = Vec::from_iter(configs.filter(|(_, config)| writes(config, topic)));
+            let warnings = [
+                truncate_warning(topic, &sources),
+                default_warning(topic, defaulted, &sources),
+                placeholder_warning(&sources),
+            ];
+            warnings.iter().flatten().for_each(|warning| out.warn(warning));
         }
     }
+}
+
+/// `sources` has the names and configs of the connectors that may write the topic.
+fn truncate_warning(topic: &str, sources: &[(&str, &Json)]) -> Option<String> {
+    let consequence = format!("the view keeps the rows of {topic} after a TRUNCATE");
+    match sources.iter().find(|(_, config)| skips_truncates(config)) {
+        Some((name, _)) => Some(format!(
+            "The connector {name} skips truncates, so {consequence}. To follow them, give it skipped.operations=none."
+        )),
+        None => sources.is_empty().then(|| format!("Unless its source has skipped.operations=none, {consequence}.")),
+    }
+}
+
+/// The worker may have these settings too, which its REST interface does not show.
+fn default_warning(topic: &str, columns: &BTreeSet<String>, sources: &[(&str, &Json)]) -> Option<String> {
+    let keeps_nulls = |(_, config): &(&str, &Json)| {
+        NULL_SETTINGS.iter().any(|(name, value)| config[name].as_str().is_some_and(|it| it.eq_ignore_ascii_case(value)))
+    };
+    let is_safe = columns.is_empty() || !sources.is_empty() && sources.iter().all(keeps_nulls);
+    let [json, registry] = NULL_SETTINGS.map(|(name, value)| format!("{name}={value}"));
+    let columns = Vec::from_iter(columns.iter().cloned()).join(", ");
+    (!is_safe).then(|| {
+        format!("A NULL in ({columns}) reaches {topic} as the column's default, unless its source has {json} for JSON, or {registry} for a registry.")
+    })
+}
+
+fn placeholder_warning(sources: &[(&str, &Json)]) -> Option<String> {
+    let is_other = |value: &Json| value.as_str().is_some_and(|text| text.as_bytes() != PLACEHOLDER);
+    let (name, _) = sources.iter().find(|(_, config)| is_other(&config["unavailable.value.placeholder"]))?;
+    Some(format!(
+        "The view takes the unavailable.value.placeholder of the connector {name} for a value. Remove that setting, or set REPLICA IDENTITY FULL."
+    ))
 }
 
 fn writes(config: &Json, topic: &str) -> bool {

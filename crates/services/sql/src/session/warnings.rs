@@ -15,7 +15,7 @@ impl SqlSession {
         match (&definition.entry.query, &definition.entry.relation) {
             (Some(query), _) if let Ok(plan) = query.view_plan(ViewClock::default()) => {
                 plan.warnings.iter().for_each(|warning| out.warn(warning));
-                self.warn_of_truncates(&plan.captured_topics, out);
+                self.warn_of_capture(&plan.captured_topics, out);
             }
             (Some(query), _)
                 if query.target.kind == RelationKind::Table && query.plan().is_ok_and(QueryPlan::reads_clock) =>

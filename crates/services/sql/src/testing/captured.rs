@@ -31,6 +31,8 @@ struct CapturedTopic {
     key_columns: usize,
     partition: i32,
     now_ms: i64,
+    /// By default, it is the time.
+    lsn: Option<i64>,
 }
 
 struct SurveyedTopic(Relation);
@@ -78,7 +80,7 @@ fn with_fetched<T>(record: &RawRecord, take: impl FnOnce(FetchedRecord<'_>) -> T
 impl CapturedTopic {
     fn new() -> CapturedTopic {
         let columns = vec![("id", "int32"), ("n", "int32"), ("body", "string")];
-        CapturedTopic { bench: TestBench::default(), columns, key_columns: 1, partition: 0, now_ms: 0 }
+        CapturedTopic { bench: TestBench::default(), columns, key_columns: 1, partition: 0, now_ms: 0, lsn: None }
     }
 
     fn send(&mut self, op: &str, row: &Json, header: Option<&str>) {
@@ -93,7 +95,8 @@ impl CapturedTopic {
         let of_row = |name| json!({"field": name, "type": "struct", "optional": true, "fields": fields});
         let source = json!({"field": "source", "type": "struct", "fields": [{"field": "lsn", "type": "int64"}]});
         let schema = json!([of_row("before"), of_row("after"), source, {"field": "op", "type": "string"}]);
-        let mut payload = json!({"before": null, "after": null, "source": {"lsn": self.now_ms}, "op": op});
+        let mut payload =
+            json!({"before": null, "after": null, "source": {"lsn": self.lsn.unwrap_or(self.now_ms)}, "op": op});
         if op != "t" {
             payload[if op == "d" { "before" } else { "after" }] = object(self.columns.len());
         }
@@ -124,6 +127,7 @@ impl CapturedTopic {
         let schemas = self.bench.schemas.clone();
         let values = survey.described_values("t", &*schemas).unwrap().unwrap();
         let mut relation = survey.relation("t", values, Purpose::Bare, &*schemas).unwrap();
+        relation.partitions = log.iter().map(|record| record.partition + 1).max().unwrap();
         let newest = log.iter().rfind(|record| with_fetched(record, |it| shows_columns(&relation, it))).unwrap();
         let surroundings = Surroundings { schemas, masks: None, is_lenient: false };
         relation.captured =
@@ -164,8 +168,10 @@ impl CapturedTopic {
     fn rows(&self, CapturedView { query, view, read, result }: &mut CapturedView) -> String {
         let engine = |clock, rows| query.view_engine(clock, self.bench.schemas.clone(), rows);
         while let Some(record) = self.bench.topics.log.get(*read) {
-            if let Err(why) = view.read(record).unwrap() {
-                return format!("stops: {why}");
+            match view.read(record) {
+                Ok(Ok(())) => {}
+                Ok(Err(why)) => return format!("stops: {why}"),
+                Err(fault) => return format!("stops in any case: {fault}"),
             }
             for (key, value) in view.commit(false, true).unwrap() {
                 result.remove(&key);
@@ -249,8 +255,9 @@ fn row_stays_one_row_when_its_key_gets_a_wider_type() {
     topic.columns[0].1 = "int64";
     topic.change("d", &json!([1]));
     topic.change("u", &json!([2, 250, "b"]));
+    topic.change("c", &json!([5_000_000_000_i64, 1, "c"]));
 
-    assert_eq!([topic.rows(&mut view), topic.both(select)], ["1|250"; 2]);
+    assert_eq!([topic.rows(&mut view), topic.both(select)], ["2|251"; 2]);
     assert!(topic.rows(&mut earlier).ends_with("its row could count twice; REFRESH the view"));
 }
 
@@ -297,6 +304,37 @@ fn truncate_deletes_the_earlier_rows_of_all_partitions() {
 }
 
 #[test]
+fn position_in_the_log_orders_a_truncate_among_the_changes_of_its_millisecond() {
+    let mut topic = CapturedTopic::new();
+    for (partition, lsn, op) in [(1, 1, "c"), (1, 7, "c"), (1, 6, "c"), (0, 5, "t"), (2, 2, "c"), (2, 8, "c")] {
+        (topic.partition, topic.lsn) = (partition, Some(lsn));
+        topic.send(op, &json!([lsn, 0, "a"]), None);
+    }
+
+    assert_eq!(topic.both("SELECT id FROM t AS OF NOW ORDER BY id"), "6, 7, 8");
+}
+
+#[test]
+fn unused_column_may_change_in_any_way() {
+    let mut topic = CapturedTopic::new();
+    topic.change("c", &json!([1, 1, UNCHANGED]));
+    let queries = [
+        "SELECT COUNT(*) FROM t AS OF NOW",
+        "SELECT MAX(id) FROM t AS OF NOW WHERE FROM_UNIXTIME(id) < NOW() + INTERVAL '1 day'",
+        "SELECT DISTINCT id FROM t AS OF NOW WHERE id = (SELECT MAX(id) FROM t AS OF NOW)",
+        "SELECT id FROM t a AS OF NOW WHERE NOT EXISTS (SELECT 1 FROM t b AS OF NOW WHERE b.id > a.id)",
+        "SELECT COUNT(*) FROM t a AS OF NOW LEFT JOIN t b AS OF NOW ON a.id = b.id",
+        "SELECT id FROM (SELECT * FROM t AS OF NOW) s ORDER BY id DESC LIMIT 1",
+    ];
+    let mut views = queries.map(|select| topic.view(select));
+    topic.columns = vec![("id", "int32"), ("n", "string")];
+    topic.change("c", &json!([2, "two"]));
+
+    assert_eq!(views.each_mut().map(|view| topic.rows(view)), ["2"; 6]);
+    assert_eq!(queries.map(|select| topic.select(select)), ["2"; 6]);
+}
+
+#[test]
 fn dropped_column_stops_only_a_view_that_uses_it() {
     let mut topic = CapturedTopic::new();
     topic.change("c", &json!([1, 1, "a"]));
@@ -306,7 +344,7 @@ fn dropped_column_stops_only_a_view_that_uses_it() {
     topic.change("c", &json!([2, 2]));
 
     for view in [&mut all, &mut earlier] {
-        assert!(topic.rows(view).starts_with("stops: the table no longer has the column body"));
+        assert!(topic.rows(view).starts_with("stops in any case: the table of t no longer has the column body"));
     }
     assert_eq!(topic.rows(&mut other), "1, 2");
     assert_eq!(topic.both("SELECT * FROM t AS OF NOW"), "1|1, 2|2");

@@ -3,8 +3,9 @@
 use super::executor::{EarlyEnd, Flow, HeldMemory, RowExecutor, RowTaker};
 use crate::bare::CheckedSchemas;
 use crate::captured::{
-    CapturedRows, ChangePosition, ChangeReader, RowCondition, TableChange, TableHistory, UnknownValue,
+    CapturedRows, ChangeError, ChangePosition, ChangeReader, RowCondition, TableChange, TableHistory, UnknownValue,
 };
+use crate::error::SqlError;
 use crate::expression::EvaluationRules;
 use crate::finite::operators::TopicScan;
 use crate::types::{RowKey, row_bytes};
@@ -78,16 +79,17 @@ impl RowExecutor<'_> {
         self.each_fetched(scan, &mut |record| {
             let stamp: &mut i64 = stamps.entry(record.partition).or_default();
             *stamp = record.timestamp.max(*stamp);
-            let change = reader.read(record, &mut history);
-            if !reader.was_usual() {
-                self.check_value(&scan.source, record, &mut checked)?;
-            }
-            let change = change?;
+            let change = reader.read(record, *stamp, &mut history);
+            self.check_value(&scan.source, record, &mut checked)?;
+            let (change, position) = change.map_err(|error| match error {
+                ChangeError::Record(error) => EarlyEnd::from(error),
+                lost @ ChangeError::LostColumn { .. } => SqlError::new(lost).into(),
+            })?;
             if let TableChange::Delete { key, link: Some(_) } = &change {
                 table.memory.add(row_bytes(key))?;
                 table.vacated.insert(RowKey(key.clone()));
             }
-            Ok(history.apply(change, ChangePosition { stamp: *stamp, partition: record.partition }, &mut table)??)
+            Ok(history.apply(change, position, &mut table)??)
         })?;
         Ok(table)
     }

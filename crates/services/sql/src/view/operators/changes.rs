@@ -2,7 +2,7 @@
 
 use super::flow::{Downstream, InputRecord, KeyedScan, StepEnd, ViewOperator};
 use super::scans::{TableScan, unless_outage};
-use crate::captured::{CapturedRows, ChangePosition, ChangeReader, RowCondition, TableHistory};
+use crate::captured::{CapturedRows, ChangeError, ChangePosition, ChangeReader, RowCondition, TableHistory};
 use crate::catalog::Relation;
 use crate::expression::Expression;
 use crate::plan::PlannedSource;
@@ -63,10 +63,14 @@ impl ViewOperator for ChangeScan {
                 none.insert((ChangeReader::new(&self.relation, self.used.as_ref(), &out.rules.surroundings), history))
             }
         };
-        let position = ChangePosition { stamp: input.stamp, partition: input.record.partition };
-        let outcome = match unless_outage(reader.read(input.record, history))? {
-            Ok(change) => history.apply(change, position, &mut StoredRows { table: &mut self.table, out })?,
-            Err(why) => Err(why),
+        let outcome = match reader.read(input.record, input.stamp, history) {
+            Ok((change, at)) => history.apply(change, at, &mut StoredRows { table: &mut self.table, out })?,
+            Err(ChangeError::Record(error)) => unless_outage(Err(error))?,
+            Err(ref lost @ ChangeError::LostColumn { ref column, ref of, .. }) => {
+                return Err(Fault::stuck(format!(
+                    "{lost}. Repeat the view's statement with OR REPLACE, and write the column's new name, or CAST(NULL AS {of}), in place of {column}. Keep the names of the result with AS"
+                )));
+            }
         };
         if std::mem::take(&mut history.has_changed) {
             out.state.set(map.prefix(), Some(serde_json::to_vec(history)?))?;
@@ -86,8 +90,8 @@ impl ViewOperator for ChangeScan {
 /// Returns the position of an entry of [`TableScan`], and the retraction of its row.
 fn stored_row(entry: Vec<Value>) -> Done<(ChangePosition, WeightedRow)> {
     let (position, row) = TableScan::parts(entry)?;
-    let [Value::Int64(stamp), Value::Int32(partition)] = position[..] else { return Err(damaged()) };
-    Ok((ChangePosition { stamp, partition }, row))
+    let [Value::Int64(stamp), Value::Int32(partition), ref lsn @ ..] = position[..] else { return Err(damaged()) };
+    Ok((ChangePosition { stamp, partition, lsn: lsn.first().and_then(Value::as_i64) }, row))
 }
 
 impl CapturedRows for StoredRows<'_, '_> {
@@ -106,7 +110,9 @@ impl CapturedRows for StoredRows<'_, '_> {
         let mut row = fields.map(|fields| vec![Value::Struct(fields)]);
         let condition = self.table.captured.as_ref().filter(|_| !has_large_value);
         row.take_if(|row| condition.is_some_and(|condition| !condition.admits(row, self.out.evaluation())));
-        self.table.replace(&key, row, &[Value::Int64(position.stamp), Value::Int32(position.partition)], self.out)
+        let ChangePosition { stamp, partition, lsn } = position;
+        let position = [Value::Int64(stamp), Value::Int32(partition), Value::Int64(lsn.unwrap_or_default())];
+        self.table.replace(&key, row, &position[..2 + usize::from(lsn.is_some())], self.out)
     }
 
     fn has_any(&mut self, is_wanted: &dyn Fn(ChangePosition) -> bool) -> Done<bool> {

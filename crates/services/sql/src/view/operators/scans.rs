@@ -85,9 +85,11 @@ impl TableScan {
         TableScan { source, map, deletions, confirmed, keeps_order, prefilter, captured: None }
     }
 
-    /// Returns the position in an entry, and the retraction of its row. The entry has the row, its order, its stamp and its partition.
+    /// Returns the position in an entry, and the retraction of its row. The entry has the row, its order, its stamp and its
+    /// partition. The position of a captured row may end with an LSN.
     pub(super) fn parts(mut entry: Vec<Value>) -> Done<(Vec<Value>, WeightedRow)> {
-        let position = entry.split_off(entry.len().saturating_sub(2));
+        let position =
+            entry.split_off(entry.iter().rposition(|it| matches!(it, Value::Bytes(_))).map_or(0, |at| at + 1));
         let Some(Value::Bytes(order)) = entry.pop() else { return Err(damaged()) };
         Ok((position, WeightedRow { values: entry, order, weight: -1 }))
     }
@@ -116,7 +118,9 @@ impl TableScan {
             None => (self.deletions.get(&key, out.state)?.and_then(|bytes| read_values(&bytes)), None),
         };
         // Within a partition, stamps never fall.
-        if known.is_some_and(|known| compare_rows(&known, position).is_gt()) && !ViewBug::OvertakenRow.is_planted() {
+        let is_later =
+            |known: Vec<Value>| known.get(..2).is_some_and(|known| compare_rows(known, &position[..2]).is_gt());
+        if known.is_some_and(is_later) && !ViewBug::OvertakenRow.is_planted() {
             return Ok(());
         }
         order.retain(|_| self.keeps_order);

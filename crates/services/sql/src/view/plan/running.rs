@@ -4,6 +4,7 @@ use super::keys::KeyColumns;
 use super::stored::{PlanNode, PlanOperator, StoredPlan};
 use crate::bare::ResultColumn;
 use crate::captured::used_fields;
+use crate::catalog::Relation;
 use crate::error::Span;
 use crate::expression::SubqueryResult;
 use crate::finite::RowStep;
@@ -26,8 +27,8 @@ pub(crate) struct ViewPlan {
     pub(in crate::view) times: TimeRules,
     pub(crate) lines: Vec<String>,
     pub(crate) warnings: Vec<String>,
-    /// The topics whose change events it reads as a table.
-    pub(crate) captured_topics: BTreeSet<String>,
+    /// The topics whose change events it reads as a table, each with the used columns that have a default and can be null.
+    pub(crate) captured_topics: BTreeMap<String, BTreeSet<String>>,
     pub(in crate::view) nodes: Vec<OperatorNode>,
     pub(in crate::view) root: usize,
     /// The operators that read each topic.
@@ -39,12 +40,15 @@ impl ViewPlan {
         let StoredPlan { columns, keys, times, nodes: planned, root, lines, warnings } = plan;
         let mut nodes: Vec<OperatorNode> = Vec::new();
         let mut scans: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-        let mut captured_topics = BTreeSet::new();
+        let mut captured_topics: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         let used = Vec::from_iter((0..planned.len()).map(|position| fields_used_behind(&planned, position)));
         for (position, (PlanNode { operator, inputs }, used)) in planned.into_iter().zip(used).enumerate() {
             if let Some(topic) = operator.topic() {
                 scans.entry(topic.clone()).or_default().push(position);
-                captured_topics.extend(used.is_some().then(|| topic.clone()));
+            }
+            if let PlanOperator::TableScan { source, needs_keys: true, .. } = &operator {
+                let columns = captured_topics.entry(source.relation.topic.clone()).or_default();
+                columns.extend(defaulted_columns(&source.relation, used.as_ref()));
             }
             inputs.into_iter().zip(0..).for_each(|(input, number)| nodes[input].readers.push((position, number)));
             let operator = running(operator, StateMap::of_operator(position as u16), clock, used);
@@ -75,6 +79,13 @@ fn fields_used_behind(nodes: &[PlanNode], mut position: usize) -> Option<BTreeSe
             _ => return None,
         }
     }
+}
+
+fn defaulted_columns(relation: &Relation, used: Option<&BTreeSet<usize>>) -> Vec<String> {
+    let has_default = |name: &&String| relation.captured.as_ref().is_some_and(|table| table.defaulted.contains(name));
+    let fields = relation.changed_fields().unwrap_or_default().iter().enumerate();
+    let names = fields.filter(|(at, _)| used.is_none_or(|used| used.contains(at))).map(|(_, (name, _))| name);
+    names.filter(has_default).cloned().collect()
 }
 
 fn running(
