@@ -58,7 +58,7 @@ class CapturedStory:
         warnings = "".join(self._define(view, select) for view, select in VIEWS.items())
         contains(warnings, "The connector source skips truncates")
         contains(warnings, f"A NULL in (status) reaches {TOPIC} as the column's default")
-        contains(self.site.try_sql("EXPLAIN sizes").stdout, "by (id)")
+        contains(self.site.try_sql("EXPLAIN sizes").stderr, "by (id)")
 
     def _large_values(self) -> None:
         """The rows also leave the condition of a view, and return without their values."""
