@@ -11,6 +11,7 @@
 
 mod bare;
 mod budget;
+mod captured;
 mod catalog;
 mod define;
 mod error;
@@ -37,7 +38,7 @@ pub use session::{
     SqlSession, TopicProtection,
 };
 pub use settings::SETTINGS;
-pub use stored::{CONNECTOR_CLASS, connector};
+pub use stored::{CONNECTOR_CLASS, connector, is_connector_of};
 pub use syntax::{Statement, is_complete, parse, parse_with};
 pub use testing::{TestOutcome, TestRunner};
 pub use topology::ColumnMasks;

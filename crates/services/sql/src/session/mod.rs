@@ -2,10 +2,12 @@
 
 mod backlog;
 mod by_key;
+mod captured;
 mod catalog_topic;
 mod changes;
 mod dispatch;
 mod following;
+mod freshness;
 mod gate;
 mod insert;
 mod listings;

@@ -2,6 +2,8 @@
 
 mod bench;
 #[cfg(test)]
+mod captured;
+#[cfg(test)]
 mod examples;
 #[cfg(test)]
 mod ksqldb;
@@ -24,6 +26,10 @@ mod samples;
 mod script;
 #[cfg(test)]
 mod selects;
+#[cfg(test)]
+mod stored_plans;
+#[cfg(test)]
+mod text_views;
 #[cfg(test)]
 mod times;
 #[cfg(test)]
