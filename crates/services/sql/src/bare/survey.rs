@@ -113,14 +113,23 @@ impl TopicSurvey {
 
     /// Returns whether a part of plain JSON is always null, and all fields on the way to it are named.
     pub(crate) fn lacks_value(&self, is_named: &dyn Fn(&str) -> bool) -> bool {
-        fn lacks(of: &SqlType, is_named: &dyn Fn(&str) -> bool) -> bool {
+        self.null_fields().iter().any(|path| path.iter().all(|name| is_named(name)))
+    }
+
+    /// Returns the names on the way to each part of plain JSON that is always null.
+    pub(crate) fn null_fields(&self) -> Vec<Vec<String>> {
+        fn paths(of: &SqlType) -> Vec<Vec<String>> {
+            let within = |(name, of): &(String, SqlType)| {
+                Vec::from_iter(paths(of).into_iter().map(|rest| [vec![name.clone()], rest].concat()))
+            };
             match of {
-                SqlType::Array(inner) | SqlType::Map(_, inner) => lacks(inner, is_named),
-                SqlType::Struct(all) => all.iter().any(|(name, of)| is_named(name) && lacks(of, is_named)),
-                leaf => *leaf == SqlType::Null,
+                SqlType::Array(inner) | SqlType::Map(_, inner) => paths(inner),
+                SqlType::Struct(all) => all.iter().flat_map(within).collect(),
+                SqlType::Null => vec![Vec::new()],
+                _ => Vec::new(),
             }
         }
-        self.is_plain_json() && lacks(&self.shape.of, is_named)
+        if self.is_plain_json() { paths(&self.shape.of) } else { Vec::new() }
     }
 
     /// Returns whether the topic's own subject declares the types of its values, and the samples show no second record type.

@@ -166,7 +166,7 @@ impl<'a> RelationOptions<'a> {
         let unknown = || span.error(format!("there is no column {value}{}", suggestion(value, names())));
         let (name, of) = columns[wanted.position(names()).ok_or_else(unknown)?];
         match (of, &pattern) {
-            (SqlType::BigInt | SqlType::Timestamp, None) => {}
+            (_, None) if *of == SqlType::BigInt || of.is_timestamp() => {}
             (SqlType::String, Some(pattern)) => {
                 drop(crate::functions::TimePattern::new(pattern).map_err(|why| span.error(why))?)
             }

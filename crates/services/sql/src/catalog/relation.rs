@@ -129,8 +129,8 @@ impl Relation {
         let mut table = Relation { is_view: false, ..self.clone() };
         if self.is_view {
             table.value.columns.retain(|(name, _)| self.repeated_key(name).is_none());
-            table.key.make_declarable();
-            table.value.make_storable();
+            table.key.map_types(SqlType::declarable);
+            table.value.map_types(SqlType::storable);
         }
         table
     }
@@ -157,6 +157,11 @@ impl Relation {
             Part::Key => &mut self.key,
             Part::Value => &mut self.value,
         }
+    }
+
+    pub(crate) fn map_types(&mut self, new_type: impl Fn(&SqlType) -> SqlType) {
+        self.key.map_types(&new_type);
+        self.value.map_types(&new_type);
     }
 
     /// Returns the columns of the key, and then those of the value.

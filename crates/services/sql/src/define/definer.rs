@@ -50,6 +50,11 @@ pub(crate) trait TopicCatalog {
         Ok(None)
     }
 
+    /// Returns the path of each field of an undeclared topic's plain JSON that has been null in all records which were read.
+    fn null_fields(&self, _topic: &str) -> Vec<Vec<String>> {
+        Vec::new()
+    }
+
     /// Returns whether an undeclared topic belongs to a stored table in a catalog that the login may not read.
     fn is_hidden_table(&self, _topic: &str) -> bool {
         false
@@ -116,6 +121,8 @@ impl Definer<'_> {
             let mut relation = self.source(name, purpose).map_err(|error| error.or_at(name.span))?;
             if purpose == Purpose::Stored && self.times == TimeRules::Coarse {
                 relation.value.make_declarable();
+            } else if purpose == Purpose::Stored {
+                self.add_schema_times(&mut relation);
             }
             // A window closes by the time of all partitions only behind a repartition topic.
             let has_windows = select.window.is_some() || select.joins.iter().any(|join| join.within.is_some());
@@ -174,7 +181,7 @@ impl Definer<'_> {
         match (create.is_view, accepts_loss) {
             (true, _) => self.view(&ViewRequest { statement, create, old, accepts_loss: accepts_loss == Some(true) }),
             (false, Some(_)) => Err(name.span.error("only a view has the option ACCEPT_LOSS")),
-            (false, None) => self.or_coarse(old, |it| it.or_narrow(|it| it.create_anew(statement, create, old))),
+            (false, None) => self.or_earlier_times(old, |it| it.or_narrow(|it| it.create_anew(statement, create, old))),
         }
     }
 
@@ -293,6 +300,7 @@ impl Definer<'_> {
         let options = RelationOptions::new(&create.properties)?;
         let mut target = derived(create, &plan, options, self.settings)?;
         self.limit_digits(select, &mut target);
+        self.choose_precision(&mut target, &sources)?;
         let span = create.name.span;
         let is_new = self.catalog.exact(&target.name)?.is_none() && options.find("KAFKA_TOPIC").is_none();
         if is_new && self.topics.has_records(&target.topic)? {
@@ -309,6 +317,7 @@ impl Definer<'_> {
             .iter_mut()
             .for_each(|topic| topic.settings.extend(retention_ms.map(|ms| ("retention.ms", ms.to_string()))));
         entry.query = Some(self.query(statement, select, sources, target.clone())?);
+        target.map_types(SqlType::declarable);
         entry.relation = Some(target);
         Ok(topic)
     }
@@ -424,9 +433,10 @@ impl Definer<'_> {
         if target.kind == RelationKind::Table {
             return Err(name.span.error("INSERT INTO a table from a query is not supported; use CREATE TABLE … AS"));
         }
-        let target = self.with_latest_schemas(target)?;
-        let query = |it: Definer<'_>| it.query(statement, select, it.sources(select, Purpose::Stored)?, target.clone());
-        let query = self.or_coarse(None, |it| it.or_narrow(query))?;
+        let query = |it: Definer<'_>| {
+            it.query(statement, select, it.sources(select, Purpose::Stored)?, it.with_latest_schemas(target.clone())?)
+        };
+        let query = self.or_earlier_times(None, |it| it.or_narrow(query))?;
         let entry =
             CatalogEntry { statement: statement.text().to_owned(), query: Some(query), ..CatalogEntry::default() };
         Ok(Definition { entry, replaced: None, topic: None })
@@ -437,7 +447,7 @@ impl Definer<'_> {
         for part in relation.parts_without_schema() {
             relation.part_mut(part).encoding.schema_id = self.schemas.latest(&relation.topic, part)?;
         }
-        Ok(relation)
+        self.choose_precision(&mut relation, &[]).map(|()| relation)
     }
 
     pub(crate) fn create_type(

@@ -62,7 +62,7 @@ pub(super) fn derived(
 /// A sum of decimals is computed with any number of digits, so only its column limits it. A `CAST` chooses that column's type.
 fn value_columns(plan: &QueryPlan, settings: &QuerySettings) -> Vec<(String, SqlType)> {
     let column = |output: &OutputColumn| {
-        let mut of = output.value.of.declarable();
+        let mut of = output.value.of.storable();
         let is_wide = settings.is(&SUM_TYPE, "wide") && plan.has_sum(output) && output.value.operator != Operator::Cast;
         if let (SqlType::Decimal { precision, .. }, true) = (&mut of, is_wide) {
             *precision = SUM_PRECISION.max(*precision);

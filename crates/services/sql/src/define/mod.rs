@@ -7,6 +7,7 @@ mod narrow;
 mod rows;
 mod times;
 mod view;
+mod view_sources;
 
 pub(crate) use definer::{Definer, Definition, MissingTopic, TopicCatalog, TopicShape};
 pub(crate) use entries::{CatalogEntry, SqlCatalog};

@@ -1,22 +1,119 @@
-//! Chooses the rules of time for a new or a replaced query.
+//! Chooses the rules of time for a new or a replaced query, and the precision in which it writes its times.
+//!
+//! | format | a time is written as |
+//! |---|---|
+//! | `JSON`, `DELIMITED` | ksqlDB's number of ms, with a fraction if the time has one |
+//! | `AVRO`, `CONNECT_JSON` | microseconds if the schema of a source has those, and otherwise ms. A registered schema keeps its unit. |
+//! | any other | ms |
 
 use super::definer::Definer;
 use super::entries::CatalogEntry;
+use crate::catalog::Relation;
 use crate::error::Checked;
-use crate::types::TimeRules;
+use crate::formats::RecordFormat;
+use crate::stored::StoredQuery;
+use crate::types::{SqlType, TimeRules};
+use ottla_client::data::Part;
 
 impl<'a> Definer<'a> {
-    /// Returns what `define` gives with exact times, or else with coarse ones. An existing result or state may fit only those.
-    pub(super) fn or_coarse<T>(
+    /// Returns what `define` gives with exact times, or else with earlier rules. An existing result or state may fit only those.
+    pub(super) fn or_earlier_times<T>(
         self,
         old: Option<&CatalogEntry>,
         define: impl Fn(Definer<'a>) -> Checked<T>,
     ) -> Checked<T> {
-        let coarse = Definer { times: TimeRules::Coarse, ..self };
-        match old.and_then(|old| old.query.as_ref()) {
-            Some(old) if !old.admits_exact_times() => define(coarse),
-            Some(old) if old.times() == TimeRules::Exact => define(self),
-            Some(_) | None => define(self).or_else(|error| define(coarse).map_err(|_| error)),
+        let old = old.and_then(|old| old.query.as_ref());
+        let earlier = Definer { times: old.map_or(TimeRules::Coarse, StoredQuery::times), ..self };
+        match old {
+            Some(old) if !old.admits_exact_times() || earlier.times == self.times => define(earlier),
+            Some(_) | None => define(self).or_else(|error| define(earlier).map_err(|_| error)),
         }
+    }
+
+    /// Marks the declared times that the registered Avro schemas have in microseconds. That decides only how they are written.
+    /// An Avro result needs the registry too, so an outage fails the statement there.
+    pub(super) fn add_schema_times(&self, relation: &mut Relation) {
+        let topic = relation.topic.clone();
+        for part in [Part::Key, Part::Value].into_iter().filter(|_| self.times == TimeRules::Exact) {
+            let layout = relation.part_mut(part);
+            let mut registered = layout.clone();
+            let has_times = layout.columns.iter().any(|(_, of)| of.contains(SqlType::counts_ms));
+            if has_times
+                && layout.encoding.format == RecordFormat::Avro
+                && registered.infer(&topic, part, self.schemas).is_ok()
+            {
+                match (&mut layout.columns[..], &registered.columns[..]) {
+                    ([(_, own)], [(_, whole)]) if !registered.encoding.is_wrapped => add_micros(own, whole),
+                    (own, fields) => add_field_micros(own, fields),
+                }
+            }
+        }
+    }
+
+    /// Gives the times of a stream or a table the precision in which they are written. Its writer reads `sources`.
+    pub(super) fn choose_precision(&self, target: &mut Relation, sources: &[Relation]) -> Checked<()> {
+        let is_exact = self.times == TimeRules::Exact;
+        let is_finer = is_exact
+            && sources.iter().any(counts_micros)
+            && target.columns().any(|(_, of)| of.contains(SqlType::counts_micros));
+        for part in [Part::Key, Part::Value] {
+            let encoding = &target.part(part).encoding;
+            let format = encoding.format;
+            let keeps_micros = is_finer
+                && format.has_named_types()
+                && encoding.schema_id.is_none()
+                && (!format.has_registry() || self.schemas.latest(&target.topic, part)?.is_none());
+            target.part_mut(part).map_types(|of| match of {
+                _ if keeps_micros => of.storable(),
+                _ if is_exact && format.has_fractions() => of.declarable().fractional(),
+                _ => of.declarable(),
+            });
+        }
+        self.add_schema_times(target);
+        Ok(())
+    }
+}
+
+impl StoredQuery {
+    /// Returns a warning if the result drops microseconds that a source may have.
+    pub(crate) fn precision_warning(&self) -> Option<String> {
+        let is_finer = |it: &Relation| counts_micros(it) || it.value.encoding.format == RecordFormat::Protobuf;
+        let is_whole = |of: &SqlType| matches!(of, SqlType::Timestamp | SqlType::Time);
+        let mut parts = [("VALUE", &self.target.value), ("KEY", &self.target.key)].into_iter();
+        let (part, (column, _)) =
+            parts.find_map(|(part, it)| Some((part, it.columns.iter().find(|(_, of)| of.contains(is_whole))?)))?;
+        // Avro has ms beside microseconds only for a time that has no more.
+        let is_chosen = counts_micros(&self.target) && part == "VALUE";
+        (self.times() == TimeRules::Exact && self.sources.iter().any(is_finer) && !is_chosen).then(|| {
+            format!("The column {column} is written in milliseconds, so it does not equal a time with microseconds. {part}_FORMAT='JSON' keeps them.")
+        })
+    }
+}
+
+fn counts_micros(relation: &Relation) -> bool {
+    relation.columns().any(|(_, of)| of.contains(SqlType::counts_micros))
+}
+
+fn add_field_micros(own: &mut [(String, SqlType)], registered: &[(String, SqlType)]) {
+    for (name, of) in own {
+        registered
+            .iter()
+            .filter(|(field, _)| field.eq_ignore_ascii_case(name))
+            .for_each(|(_, field)| add_micros(of, field));
+    }
+}
+
+fn add_micros(own: &mut SqlType, registered: &SqlType) {
+    match (&mut *own, registered) {
+        (SqlType::Struct(own), SqlType::Struct(fields)) => add_field_micros(own, fields),
+        (SqlType::Array(own), SqlType::Array(other)) | (SqlType::Map(_, own), SqlType::Map(_, other)) => {
+            add_micros(own, other)
+        }
+        // A declared timestamp is an instant, whatever its schema says.
+        (SqlType::Timestamp | SqlType::FractionalTimestamp, SqlType::Instant | SqlType::LocalTimestamp) => {
+            *own = SqlType::Instant
+        }
+        (SqlType::Time | SqlType::FractionalTime, SqlType::MicroTime) => *own = SqlType::MicroTime,
+        _ => {}
     }
 }

@@ -2,6 +2,7 @@
 
 use super::definer::{Definer, Definition, TopicShape};
 use super::entries::CatalogEntry;
+use super::view_sources::PlannedView;
 use crate::catalog::{Relation, RelationOptions, check_relation};
 use crate::error::{Checked, Span, SqlError};
 use crate::finite::FinitePlanner;
@@ -72,7 +73,7 @@ impl Definer<'_> {
     }
 
     pub(super) fn view(&self, request: &ViewRequest<'_>) -> Checked<Definition> {
-        self.or_coarse(request.old, |definer| definer.define_view(request))
+        self.or_earlier_times(request.old, |definer| definer.define_view(request))
     }
 
     fn define_view(&self, request: &ViewRequest<'_>) -> Checked<Definition> {
@@ -89,11 +90,16 @@ impl Definer<'_> {
             before.map_or_else(|| self.settings.clone(), |(query, _)| self.settings.over(&query.settings));
         settings.set(TASKS.name, None)?;
         let definer = Definer { settings: &settings, ..*self };
-        let planner = FinitePlanner::of_view(definer);
-        let plan = StoredPlan::of(&planner.statement(select)?).map_err(|error| error.or_at(select.span))?;
-        let sources = planner.sources();
         let before = before.map(|(_, view)| view);
-        let mut target = definer.view_relation(create, &plan, &sources, before.map(|view| &view.target))?;
+        let relation_of =
+            |it: &PlannedView| definer.view_relation(create, &it.plan, &it.sources, before.map(|view| &view.target));
+        let planned =
+            definer.plan_view(statement, select, |it| relation_of(it).is_ok_and(|it| holds_fractions(&it)))?;
+        let mut target = relation_of(&planned)?;
+        let PlannedView { plan, sources, .. } = planned;
+        if before.is_some_and(|before| before.times() != self.times && changes_units(&before.target, &target)) {
+            return Err(span.error("the readers of the view would get its times in another unit"));
+        }
         // A name without quotes finds a view in any case of its letters.
         if before.is_none()
             && let Some(topic) = self.topics.topic_named(&Identifier { is_quoted: false, ..create.name.clone() })?
@@ -165,6 +171,7 @@ impl Definer<'_> {
             has_delayed_rows: false,
             name,
         };
+        cut_unheld_fractions(&mut relation);
         relation.name_avro_key();
         check_relation(&relation, create.name.span)?;
         before
@@ -248,6 +255,27 @@ impl Definer<'_> {
         let is_view = statement.is_ok_and(|statement| StoredPlan::of(&statement).is_ok());
         if is_view { error.with_sentence("CREATE MATERIALIZED VIEW can store this query as it is") } else { error }
     }
+}
+
+/// Returns whether each column can have a fraction that its type does not announce.
+fn holds_fractions(view: &Relation) -> bool {
+    let is_open = |(_, of): &(String, SqlType)| of.contains(SqlType::has_any_scale);
+    [&view.key, &view.value].iter().all(|it| it.encoding.format.has_fractions() || !it.columns.iter().any(is_open))
+}
+
+/// A schema with ms drops the microseconds of a value. Two keys would become one in that way, so such a row fails instead.
+fn cut_unheld_fractions(Relation { key, value, .. }: &mut Relation) {
+    let whole = |of: &SqlType| if of.is_fractional() { of.declarable() } else { of.clone() };
+    for (name, of) in value.columns.iter_mut().filter(|_| !value.encoding.format.has_fractions()) {
+        if key.columns.iter().all(|(own, _)| own != name) {
+            *of = of.with_leaves(&whole);
+        }
+    }
+}
+
+fn changes_units(before: &Relation, after: &Relation) -> bool {
+    let is_finer = |(_, of): &(String, SqlType)| of.contains(SqlType::counts_micros);
+    before.columns().any(|old| after.columns().any(|new| old.0 == new.0 && is_finer(old) != is_finer(new)))
 }
 
 fn stored_view(entry: &CatalogEntry, span: Span) -> Checked<(&StoredQuery, &ViewDefinition)> {

@@ -1,6 +1,7 @@
 //! Resolves the names in a term and checks its types.
 
-use super::coercions::{comparable, compared, cut_alike, listed, ordered, read_finer_literals, text_literal, unify};
+use super::coercions::{comparable, compared, listed, ordered, text_literal, unify};
+use super::cut_times::{cut_alike, read_finer_literals};
 use super::{ColumnScope, Expression, NameUses, Operator, ScopeColumn, SubqueryPlanner};
 use crate::error::{Checked, Span, suggestion};
 use crate::syntax::tree::{Arithmetic, Comparison, Identifier, NamedWindow, Term, TermForm};
@@ -50,6 +51,12 @@ impl BindingRules<'_> {
     /// Returns whether each time ends at its ms, also within expressions.
     pub(super) fn reads_only_ms(&self) -> bool {
         !self.is_transient && self.times == TimeRules::Coarse
+    }
+
+    /// Returns the type that a value has in an expression. With exact times, none has only whole ms.
+    pub(crate) fn computed_as(&self, of: SqlType) -> SqlType {
+        let has_whole_ms = |part: &SqlType| matches!(part, SqlType::Timestamp | SqlType::Time);
+        if self.times == TimeRules::Exact && of.contains(has_whole_ms) { of.fractional() } else { of }
     }
 }
 
@@ -114,7 +121,7 @@ impl<'a> Binder<'a> {
         if self.rules.reads_only_ms() {
             bound.cut_to_ms();
         }
-        Ok(Expression { span: term.span, ..bound })
+        Ok(Expression { span: term.span, of: self.rules.computed_as(bound.of), ..bound })
     }
 
     /// Binds the `-x` of `SELECT ALL -x`, where the parser cannot know whether a source has a column `ALL`.
@@ -208,7 +215,7 @@ impl<'a> Binder<'a> {
     }
 
     fn with_exact_literals(&self, compared: &mut [&mut Expression]) {
-        if self.rules.times == TimeRules::Exact {
+        if self.rules.times == TimeRules::Cut {
             read_finer_literals(compared);
         }
     }

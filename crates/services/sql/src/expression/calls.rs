@@ -1,7 +1,8 @@
 //! Binds the calls of functions.
 
 use super::binder::{Binder, cast, constant, expect};
-use super::coercions::{as_timestamp, cut_whole_literals, text_literal, type_literals};
+use super::coercions::{as_timestamp, text_literal, type_literals};
+use super::cut_times::cut_whole_literals;
 use super::spellings::interval;
 use super::{Expression, Operator};
 use crate::error::{Checked, Span, SqlError};
@@ -89,7 +90,7 @@ impl Binder<'_> {
         // A declared column may hold the times of a zone, which the first conversion has taken for instants.
         if let (Some(time), Some(Term { form: TermForm::Call(inner), .. })) = (arguments.last(), terms.last())
             && inner.name() == function.name
-            && time.operands.first().is_some_and(|column| column.of.uncut() == SqlType::Timestamp)
+            && time.operands.first().is_some_and(|column| column.of.is_timestamp() && !column.of.counts_micros())
         {
             return Err(time.span.error(
                 "this is a time on the clocks of a zone already; cast it to timestamp or timestamptz before another AT TIME ZONE",
@@ -161,8 +162,8 @@ impl Binder<'_> {
             }
         }
         let is_finer =
-            function.name == "TO_TIMESTAMP" && self.rules.times == TimeRules::Exact && may_have_micros(&arguments);
-        let result = if is_finer { SqlType::Instant } else { result };
+            function.name == "TO_TIMESTAMP" && self.rules.times != TimeRules::Coarse && may_have_micros(&arguments);
+        let result = if is_finer { SqlType::Instant } else { self.rules.computed_as(result) };
         self.note_call(function.name, &arguments);
         let mut operands = Vec::new();
         let mut literals = Vec::new();
@@ -254,7 +255,7 @@ impl Binder<'_> {
 fn may_have_micros(arguments: &[Expression]) -> bool {
     match arguments {
         [_, pattern] => text_literal(pattern).is_none_or(|pattern| pattern.to_uppercase().contains("US")),
-        seconds => seconds.iter().any(|it| it.of.digits().is_none_or(|(_, scale)| scale > 3)),
+        seconds => seconds.iter().any(|it| it.of.declarable().digits().is_none_or(|(_, scale)| scale > 3)),
     }
 }
 

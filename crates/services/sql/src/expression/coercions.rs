@@ -1,6 +1,7 @@
 //! Converts the operands of comparisons and lists to types that fit each other.
 
 use super::binder::constant;
+use super::cut_times::{cut_alike, cut_whole_literals};
 use super::{Expression, Operator};
 use crate::error::Checked;
 use crate::syntax::tree::{Term, TermForm};
@@ -72,28 +73,10 @@ pub(super) fn convert_literal(operand: &mut Expression, to: &SqlType) -> Checked
     Ok(())
 }
 
-fn uncast(value: &Expression) -> &Expression {
-    if value.operator == Operator::Cast { &value.operands[0] } else { value }
-}
-
-/// Gives a literal time without microseconds the type of a cut time beside it. Otherwise a default, as in `COALESCE`, would make
-/// a stored time differ from its original.
-pub(super) fn cut_whole_literals(operands: &mut [&mut Expression]) {
-    if !operands.iter().any(|operand| operand.of.is_cut()) {
-        return;
-    }
-    for operand in operands.iter_mut().filter(|operand| operand.of.has_micros()) {
-        let time = text_literal(uncast(operand)).map(|text| parse_as(text, &operand.of));
-        if time.is_some_and(|time| time.is_ok_and(|time| !matches!(time, Value::Decimal(_)))) {
-            **operand = operand.clone().cast_to(&operand.of.cut());
-        }
-    }
-}
-
 /// As in PostgreSQL, a literal text is JSON beside JSON.
 pub(super) fn type_literals(operands: &mut [&mut Expression]) {
     let is_literal =
-        |value: &Expression| value.of == SqlType::String && matches!(uncast(value).operator, Operator::Constant(_));
+        |value: &Expression| value.of == SqlType::String && matches!(value.uncast().operator, Operator::Constant(_));
     let item = |of: &SqlType| if let SqlType::Array(items) = of { (**items).clone() } else { of.clone() };
     let Some(json) = operands.iter().map(|it| item(&it.of)).find(SqlType::has_json) else { return };
     operands.iter_mut().filter(|it| is_literal(it)).for_each(|literal| literal.of = json.clone());
@@ -113,37 +96,6 @@ pub(super) fn unify(mut operands: Vec<&mut Expression>) -> Checked<SqlType> {
     }
     operands.into_iter().for_each(|operand| *operand = operand.clone().cast_to(&common));
     Ok(common)
-}
-
-/// A literal or `NOW()` has no stored copy, but the time of a row may have one.
-fn is_of_row(operand: &Expression) -> bool {
-    operand
-        .find(&|part| matches!(part.operator, Operator::Column(_) | Operator::Parameter(_) | Operator::Subquery(_)))
-        .is_some()
-}
-
-/// Cuts the compared times of rows at their ms if one of them comes from a column that has done so.
-pub(super) fn cut_alike(operands: &mut [&mut Expression]) {
-    if operands.iter().any(|operand| operand.of.contains(SqlType::is_cut)) {
-        for finer in operands.iter_mut().filter(|it| it.of.contains(SqlType::has_micros) && is_of_row(it)) {
-            **finer = finer.clone().cast_to(&finer.of.cut());
-        }
-    }
-}
-
-/// Reads each literal text with a fraction of a ms as an exact time, if it is compared with a time that has only ms.
-pub(super) fn read_finer_literals(operands: &mut [&mut Expression]) {
-    let finer = operands.iter().find_map(|operand| match operand.of.uncut() {
-        SqlType::Timestamp => Some(SqlType::Instant),
-        SqlType::Time => Some(SqlType::MicroTime),
-        _ => None,
-    });
-    let Some(finer) = finer else { return };
-    for operand in operands {
-        if let Some(Ok(value @ Value::Decimal(_))) = text_literal(operand).map(|text| parse_as(text, &finer)) {
-            **operand = Expression::leaf(Operator::Constant(value), finer.clone(), operand.span);
-        }
-    }
 }
 
 /// Numbers and times are compared as they are. A text beside a time is read as one.

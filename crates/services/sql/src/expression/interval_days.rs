@@ -22,7 +22,7 @@ impl Binder<'_> {
     /// Gives a call of `DATE_PART` the days of its interval as a third operand, unless they follow from its length.
     pub(super) fn with_interval_days(&self, mut call: Expression) -> Checked<Expression> {
         let interval = &call.operands[1];
-        if self.rules.times == TimeRules::Exact && is_interval(interval) {
+        if self.rules.times != TimeRules::Coarse && is_interval(interval) {
             let days = Some(self.days(interval)?).filter(|days| *days != days_of_value(interval));
             call.operands.extend(days);
         }

@@ -5,6 +5,7 @@ mod binder;
 mod calls;
 mod coercions;
 mod correlated;
+mod cut_times;
 mod evaluate;
 mod interval_days;
 mod json_texts;

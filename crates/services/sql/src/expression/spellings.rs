@@ -75,7 +75,7 @@ impl Binder<'_> {
         }
         if let (Arithmetic::Add | Arithmetic::Subtract, [date, days]) = (operator, &mut operands[..])
             && date.of.has_times()
-            && matches!(days.of, SqlType::Integer | SqlType::BigInt)
+            && days.of.is_integer()
         {
             // Of all times, only a date takes a number. Any other text fails.
             let pattern = constant(Value::String("yyyy-MM-dd".to_owned()), date.span);
@@ -110,7 +110,7 @@ impl Binder<'_> {
         }
         let months = interval.clone().within(Operator::Field(0), SqlType::Integer);
         let rest = interval.within(Operator::Field(1), SqlType::Interval);
-        if operator == Arithmetic::Multiply && matches!(other.of, SqlType::Integer | SqlType::BigInt) {
+        if operator == Arithmetic::Multiply && other.of.is_integer() {
             let months = calculated(operator, vec![months, other.clone()], span)?.cast_to(&SqlType::Integer);
             return Ok(of_parts(months, calculated(operator, vec![rest, other], span)?));
         }
@@ -196,7 +196,7 @@ impl Binder<'_> {
         }
         let to = binder::cast(&operand, to)?;
         if matches!(to, SqlType::Integer | SqlType::BigInt)
-            && matches!(operand.of, SqlType::Double | SqlType::Decimal { .. })
+            && (matches!(operand.of, SqlType::Double | SqlType::Decimal { .. }) || operand.of.has_any_scale())
         {
             let function = if operand.of == SqlType::Double { "ROUND_EVEN" } else { "ROUND_AWAY" };
             operand = self.built_in(function, vec![operand], term.span)?;

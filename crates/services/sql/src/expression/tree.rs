@@ -100,7 +100,8 @@ impl Expression {
                     .map_or_else(|| value.clone(), Value::String);
                 Expression::leaf(Operator::Constant(key), SqlType::String, self.span)
             }
-            _ => self.within(Operator::SortableTime(rules), SqlType::String),
+            _ if rules == TimeRules::Coarse => self.within(Operator::SortableTime(rules), SqlType::String),
+            _ => self.within(Operator::SortableTime(TimeRules::Exact), SqlType::String),
         }
     }
 
@@ -139,6 +140,10 @@ impl Expression {
         }
     }
 
+    pub(super) fn uncast(&self) -> &Expression {
+        if self.operator == Operator::Cast { &self.operands[0] } else { self }
+    }
+
     pub(crate) fn is_over(&self) -> bool {
         matches!(self.operator, Operator::Over(..))
     }
@@ -156,6 +161,7 @@ impl Expression {
     pub(crate) fn cast_to(self, of: &SqlType) -> Expression {
         let keeps_values = self.of.is_text() && of.is_text()
             || of.has_micros() && self.of.declarable() == of.declarable()
+            || of.has_any_scale() && self.of.is_integer()
             || self.of.uncut() == of.uncut();
         if self.of == *of || keeps_values && matches!(self.operator, Operator::Column(_) | Operator::Constant(_)) {
             return Expression { of: of.clone(), ..self };

@@ -165,6 +165,6 @@ impl Expression {
 }
 
 fn never_fails(from: &SqlType, to: &SqlType) -> bool {
-    let is_wider_number = from.is_number() && to.is_number() && from.widens_to(to);
+    let is_wider_number = from.is_number() && to.is_number() && from.common(to).as_ref() == Some(to);
     *from == SqlType::Null || from.is_text() && to.is_text() || is_wider_number || to.is_cut() && from.cut() == *to
 }

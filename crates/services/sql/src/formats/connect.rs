@@ -3,7 +3,7 @@
 use crate::types::{Computed, SqlType, as_double, bad, cast, decimal, parse_as, time};
 use ottla_connector::convert::{ANY_JSON, MICRO_INSTANT, NANO_INSTANT, PRECISION, RECURSIVE_RECORD, STRING_FORMAT};
 use ottla_connector::data::json::in_field;
-use ottla_connector::data::{Field, Logical, Type};
+use ottla_connector::data::{Decimal, Field, Logical, Type};
 use ottla_connector::{Schema, Value};
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ const PRECISION_DEFAULT: u32 = 64;
 
 const MICRO_TIMESTAMP: &str = "io.debezium.time.MicroTimestamp";
 const MICRO_TIME: &str = "io.debezium.time.MicroTime";
+const VARIABLE_DECIMAL: &str = "io.debezium.data.VariableScaleDecimal";
 
 /// The names of integers that are times, each with its type and with how many of its units make one of that type.
 const NAMED_TIMES: [(&str, SqlType, i64); 9] = [
@@ -39,16 +40,35 @@ pub(super) fn in_ms(number: i64, per_ms: i64, to: &SqlType) -> Computed<Value> {
     value.ok_or_else(|| bad(format!("the number does not fit {to}")))
 }
 
-/// Turns each named time into a value of its type, so that a column of any type reads it in ms.
-pub(super) fn convert_times(value: &mut Value, schema: &Schema) -> Computed<()> {
+/// Returns a time whose ms have a fraction.
+pub(super) fn of_fractional_ms(ms: Decimal, to: &SqlType) -> Option<Value> {
+    in_ms(time::micros(&ms.into())?.try_into().ok()?, 1000, to).ok()
+}
+
+/// Returns the struct in which Debezium writes a [`SqlType::Numeric`].
+pub(crate) fn numeric_struct() -> SqlType {
+    SqlType::Struct(vec![("scale".to_owned(), SqlType::Integer), ("value".to_owned(), SqlType::Bytes)])
+}
+
+fn is_numeric(schema: &Schema) -> bool {
+    let kinds = || schema.fields().iter().map(|field| &field.schema.kind);
+    schema.name.as_deref() == Some(VARIABLE_DECIMAL) && kinds().eq([&Type::Int32, &Type::Bytes])
+}
+
+/// Turns each named time into a value of its type, so that a column of any type reads it in ms. `precision` returns that type.
+pub(super) fn convert_times(value: &mut Value, schema: &Schema, precision: fn(&SqlType) -> SqlType) -> Computed<()> {
     match (&mut *value, &schema.kind) {
         (Value::Struct(all), Type::Struct(fields)) => {
-            all.iter_mut().zip(fields).try_for_each(|(it, field)| convert_times(it, &field.schema))
+            all.iter_mut().zip(fields).try_for_each(|(it, field)| convert_times(it, &field.schema, precision))
         }
-        (Value::Array(all), Type::Array(items)) => all.iter_mut().try_for_each(|item| convert_times(item, items)),
-        (Value::Map(all), Type::Map(_, items)) => all.iter_mut().try_for_each(|(_, item)| convert_times(item, items)),
+        (Value::Array(all), Type::Array(items)) => {
+            all.iter_mut().try_for_each(|item| convert_times(item, items, precision))
+        }
+        (Value::Map(all), Type::Map(_, items)) => {
+            all.iter_mut().try_for_each(|(_, item)| convert_times(item, items, precision))
+        }
         (Value::Int64(number), _) => match named_time(schema) {
-            Some((of, per_ms)) => in_ms(*number, per_ms, &of.declarable()).map(|time| *value = time),
+            Some((of, per_ms)) => in_ms(*number, per_ms, &precision(&of)).map(|time| *value = time),
             None => Ok(()),
         },
         _ => Ok(()),
@@ -85,6 +105,7 @@ pub(crate) fn sql_type(schema: &Schema) -> SqlType {
         (None, Type::Bytes) => SqlType::Bytes,
         (None, Type::Array(items)) => SqlType::array(sql_type(items)),
         (None, Type::Map(keys, values)) => SqlType::map(sql_type(keys), sql_type(values)),
+        (None, Type::Struct(_)) if is_numeric(schema) => SqlType::Numeric,
         (None, Type::Struct(all)) => {
             SqlType::Struct(all.iter().map(|it| (it.name.to_string(), sql_type(&it.schema))).collect())
         }
@@ -98,15 +119,17 @@ pub(super) fn connect_schema(of: &SqlType, name: Option<&str>) -> Schema {
     let schema = match of {
         SqlType::Boolean => Schema::of(Type::Boolean),
         SqlType::Integer => Schema::of(Type::Int32),
-        SqlType::BigInt | SqlType::Interval | SqlType::CalendarInterval => Schema::of(Type::Int64),
+        SqlType::BigInt | SqlType::InferredInteger | SqlType::Interval | SqlType::CalendarInterval => {
+            Schema::of(Type::Int64)
+        }
         SqlType::Double => Schema::of(Type::Float64),
         SqlType::Null | SqlType::String | SqlType::TimeText | SqlType::Json { .. } | SqlType::JsonOrText { .. } => {
             Schema::of(Type::String)
         }
         SqlType::Bytes => Schema::of(Type::Bytes),
         SqlType::Date => Logical::Date.into(),
-        SqlType::Time | SqlType::CutTime => Logical::Time.into(),
-        SqlType::Timestamp | SqlType::CutTimestamp => Logical::Timestamp.into(),
+        SqlType::Time | SqlType::CutTime | SqlType::FractionalTime => Logical::Time.into(),
+        SqlType::Timestamp | SqlType::CutTimestamp | SqlType::FractionalTimestamp => Logical::Timestamp.into(),
         SqlType::MicroTime => Schema { name: Some(MICRO_TIME.into()), ..Schema::of(Type::Int64) },
         SqlType::Instant | SqlType::LocalTimestamp => {
             Schema { name: Some(MICRO_TIMESTAMP.into()), ..Schema::of(Type::Int64) }
@@ -115,6 +138,11 @@ pub(super) fn connect_schema(of: &SqlType, name: Option<&str>) -> Schema {
             let mut schema = Schema::from(Logical::Decimal(scale.cast_signed()));
             schema.parameters.push((PRECISION.to_owned(), precision.to_string()));
             schema
+        }
+        SqlType::Numeric => {
+            let fields = [("scale", Type::Int32), ("value", Type::Bytes)]
+                .map(|(name, kind)| Field::new(name, Arc::new(Schema::of(kind))));
+            Schema::of(Type::Struct(fields.into())).named(VARIABLE_DECIMAL)
         }
         SqlType::Array(items) => Schema::of(Type::Array(connect_schema(items, name).into())),
         SqlType::Map(keys, values) => named(Type::Map(inner(keys, "MapKey"), inner(values, "MapValue"))),
@@ -167,6 +195,18 @@ pub(super) fn import(value: Value, schema: Option<&Schema>, to: &SqlType) -> Com
             let own = sql_type(schema);
             Value::String(own.json(&import(value, Some(schema), &own)?))
         }
+        (Value::Struct(parts), _) if to.is_number() && schema.is_some_and(is_numeric) => {
+            let [Value::Int32(scale), Value::Bytes(digits)] = &parts[..] else {
+                return Err(bad("the numeric lacks a part"));
+            };
+            import_single(decimal::shortest(&Decimal::from_bytes(digits, *scale).map_err(bad)?)?, to)?
+        }
+        (value @ Value::Decimal(_), _)
+            if !to.has_micros()
+                && let Some((of, _)) = schema.and_then(named_time) =>
+        {
+            import_single(cast(&value, &of, &of.declarable())?, to)?
+        }
         (Value::Struct(all), SqlType::Struct(fields)) => {
             let own = schema.map(Schema::fields);
             let field = |(likely, (name, to)): (usize, &(String, SqlType))| {
@@ -199,12 +239,13 @@ fn import_single(value: Value, to: &SqlType) -> Computed<Value> {
         }
         (Value::Array(_) | Value::Map(_) | Value::Struct(_) | Value::Bytes(_), _) => None,
         (Value::Float32(number), _) => return import_single(Value::Float64((*number).into()), to),
-        (Value::String(text), _) if to.is_temporal() => return parse_as(text, to),
+        (Value::String(text), _) if to.is_temporal() || to.has_any_scale() => return parse_as(text, to),
         _ if to.is_text() => Some(Value::String(to.text(&value))),
         (_, SqlType::Double) => as_double(&value).map(Value::Float64),
         (_, SqlType::Decimal { precision, scale }) => {
             decimal::of_value(&value).map(|it| decimal::fit_exactly(&it, *precision, *scale)).transpose()?
         }
+        _ if to.has_any_scale() => return cast(&value, &SqlType::Null, to),
         (Value::Date(_), _) if to.is_timestamp() => return cast(&value, &SqlType::Date, to),
         (Value::Decimal(number), _) if number.scale() == 0 => {
             number.unscaled().try_into().ok().and_then(|it| of_integer(it, to))
@@ -220,9 +261,7 @@ pub(super) fn of_integer(number: i64, to: &SqlType) -> Option<Value> {
         SqlType::Integer => number.try_into().ok().map(Value::Int32),
         SqlType::BigInt => Some(Value::Int64(number)),
         SqlType::Date => number.try_into().ok().map(Value::Date),
-        SqlType::Time | SqlType::MicroTime => {
-            number.try_into().ok().filter(|ms| (0..86_400_000).contains(ms)).map(Value::Time)
-        }
+        _ if to.is_time_of_day() => number.try_into().ok().filter(|ms| (0..86_400_000).contains(ms)).map(Value::Time),
         _ if to.is_timestamp() => Some(Value::Timestamp(number)),
         _ => None,
     }
@@ -266,13 +305,20 @@ pub(super) fn export(value: Value, of: &SqlType, to: &Schema) -> Computed<Value>
             }
             Value::Struct(values)
         }
+        (value, ..)
+            if is_numeric(to)
+                && let Some(number) = decimal::of_value(&value) =>
+        {
+            Value::Struct(vec![Value::Int32(number.scale()), Value::Bytes(number.to_bytes())])
+        }
         (value, _, Type::Int8) => narrow(value.as_i64().and_then(|it| it.try_into().ok()).map(Value::Int8))?,
         (value, _, Type::Int16) => narrow(value.as_i64().and_then(|it| it.try_into().ok()).map(Value::Int16))?,
         (value, _, Type::Float32) => narrow(as_double(&value).map(|number| Value::Float32(number as f32)))?,
         (value, _, kind) => match named_time(to) {
             None => import_single(value, &sql_type(to).declarable())?,
-            Some((_, 1000)) if of.has_micros() => {
-                narrow(time::micros(&value).and_then(|it| it.try_into().ok()).map(Value::Int64))?
+            Some((_, per_ms)) if of.has_micros() && *kind == Type::Int64 => {
+                let parts = time::micros(&value).map(|it| (it * i128::from(per_ms)).div_euclid(time::MICROS_PER_MS));
+                narrow(parts.and_then(|it| it.try_into().ok()).map(Value::Int64))?
             }
             Some((own, per_ms)) => {
                 let (value, per_ms) =

@@ -1,6 +1,6 @@
 //! Which format a key or a value has, and which columns it can hold.
 
-use super::connect::{connect_schema, has_capitals};
+use super::connect::{connect_schema, has_capitals, numeric_struct};
 use super::registry::{CodecError, SchemaStore};
 use crate::types::{SqlType, bad};
 use ottla_client::data::Part;
@@ -122,6 +122,16 @@ impl RecordFormat {
         self.has_registry() || matches!(self, RecordFormat::Json | RecordFormat::ConnectJson)
     }
 
+    /// Returns whether each value chooses its own digits, so that a number of ms can have a fraction.
+    pub(crate) fn has_fractions(self) -> bool {
+        matches!(self, RecordFormat::Json | RecordFormat::Delimited)
+    }
+
+    /// Returns whether its schemas can name Debezium's types, such as a time in microseconds.
+    pub(crate) fn has_named_types(self) -> bool {
+        matches!(self, RecordFormat::Avro | RecordFormat::ConnectJson)
+    }
+
     pub(crate) fn is_always_wrapped(self) -> bool {
         self.language() == Some(Format::Protobuf)
     }
@@ -185,30 +195,36 @@ impl PartLayout {
         }
     }
 
-    /// Gives the columns the types that a statement can declare.
+    pub(crate) fn map_types(&mut self, new_type: impl Fn(&SqlType) -> SqlType) {
+        self.columns.iter_mut().for_each(|(_, of)| *of = new_type(of));
+    }
+
+    /// Gives the columns of a schema the types that a statement can declare.
     pub(crate) fn make_declarable(&mut self) {
         self.make_storable();
-        self.columns.iter_mut().for_each(|(_, of)| *of = of.declarable());
+        self.map_types(SqlType::declarable);
     }
 
-    /// Like [`Self::make_declarable`], but times keep their microseconds. A stored query can read such a source.
+    /// Like [`Self::make_declarable`], with [`SqlType::storable`].
     pub(crate) fn make_storable(&mut self) {
-        // A `STRING` cannot read the Protobuf message that JSON stands for.
-        let is_message = |of: &SqlType| of.has_json() && self.encoding.format == RecordFormat::Protobuf;
-        let declarable = |of: &SqlType| match of {
-            _ if is_message(of) => SqlType::Struct(Vec::new()),
-            _ if of.has_micros() => of.clone(),
-            _ => of.declarable(),
+        let is_protobuf = self.encoding.format == RecordFormat::Protobuf;
+        let storable = |of: &SqlType| match of {
+            // A `STRING` cannot read the Protobuf message that JSON stands for, and no `DECIMAL` holds each numeric.
+            _ if is_protobuf && of.has_json() => SqlType::Struct(Vec::new()),
+            SqlType::Numeric => numeric_struct(),
+            _ => of.storable(),
         };
-        self.columns.iter_mut().for_each(|(_, of)| *of = of.with_leaves(&declarable));
+        self.map_types(|of| of.with_leaves(&storable));
     }
 
-    /// Returns the layout in which it is written. Where no schema can name the unit of a time, microseconds need a text.
+    /// Returns the layout in which it is written. Where no schema can name a type of Debezium, its values need a text.
     pub(super) fn written(&self) -> PartLayout {
-        let has_units = matches!(self.encoding.format, RecordFormat::Avro | RecordFormat::ConnectJson);
-        let written = |of: &SqlType| if of.has_micros() && !has_units { SqlType::String } else { of.clone() };
-        let columns = self.columns.iter().map(|(name, of)| (name.clone(), of.with_leaves(&written))).collect();
-        PartLayout { encoding: self.encoding.clone(), columns }
+        let format = self.encoding.format;
+        let is_named = |of: &SqlType| of.counts_micros() || *of == SqlType::Numeric && !format.has_fractions();
+        let leaf = |of: &SqlType| if is_named(of) && !format.has_named_types() { SqlType::String } else { of.clone() };
+        let mut written = self.clone();
+        written.map_types(|of| of.with_leaves(&leaf));
+        written
     }
 
     /// Returns the schema that holds exactly these columns.

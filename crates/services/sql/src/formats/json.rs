@@ -1,6 +1,6 @@
 //! Reads plain JSON as the types of columns direct. No error shows a part of the record.
 
-use super::connect::of_integer;
+use super::connect::{of_fractional_ms, of_integer};
 use super::encoding::NameCase;
 use crate::functions::{compact, map_of};
 use crate::types::{Computed, SqlType, bad, decimal, parse_as};
@@ -146,13 +146,17 @@ fn single(json: &str, to: &SqlType) -> Computed<Option<Value>> {
     let exact = || number.parse::<Decimal>().ok();
     Ok(match (to, &text) {
         _ if to.is_text() => Some(Value::String(text.map_or_else(|| compact(json), Cow::into_owned))),
-        (SqlType::BigInt, None) if let Ok(number) = json.parse() => Some(Value::Int64(number)),
+        (SqlType::BigInt | SqlType::InferredInteger, None) if let Ok(number) = json.parse() => {
+            Some(Value::Int64(number))
+        }
         (SqlType::Boolean, _) => number.parse().ok().map(Value::Boolean),
         (SqlType::Bytes, _) => text.and_then(|text| BASE64_STANDARD.decode(&*text).ok()).map(Value::Bytes),
         (SqlType::Double, _) => number.parse().ok().map(Value::Float64),
         (SqlType::Decimal { precision, scale }, _) => {
             exact().map(|number| decimal::fit_exactly(&number, *precision, *scale)).transpose()?
         }
+        _ if to.has_any_scale() => exact().map(|number| decimal::shortest(&number)).transpose()?,
+        (_, None) if to.counts_ms() && json.contains('.') => exact().and_then(|ms| of_fractional_ms(ms, to)),
         (_, Some(text)) if to.is_temporal() && text.parse::<i64>().is_err() => Some(parse_as(text, to)?),
         _ => {
             let whole = || i64::try_from(exact().filter(|it| it.scale().abs() < 100)?.with_scale(0)?.unscaled()).ok();

@@ -251,8 +251,8 @@ impl PartReader {
         }
         let newest = self.newest.get().and_then(Option::as_ref).filter(|_| own_id.is_some());
         // A timestamp of Protobuf is a message. Unlike one of Avro, it has no integer that a column could ask for.
-        if let Some(schema) = schema.as_deref().filter(|_| format.is_always_wrapped() && self.has_only_ms) {
-            convert_times(&mut value, schema)?;
+        if let Some(schema) = schema.as_deref().filter(|_| format.is_always_wrapped()) {
+            convert_times(&mut value, schema, if self.has_only_ms { SqlType::declarable } else { SqlType::clone })?;
         }
         if let (None, Some(schema), SqlType::Struct(columns), Value::Struct(values)) =
             (newest, &schema, &self.read_as, &mut value)

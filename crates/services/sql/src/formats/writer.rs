@@ -6,7 +6,7 @@ use super::fields::FieldMatch;
 use super::objects::ObjectWriter;
 use super::registry::{CodecError, SchemaStore, parsed};
 use super::{delimited, kafka};
-use crate::types::{SqlType, bad, cast};
+use crate::types::{SqlType, bad, cast, decimal};
 use ottla_client::data::Part;
 use ottla_connector::convert::payload::PayloadWriter;
 use ottla_connector::data::json::{Format, in_field};
@@ -20,6 +20,8 @@ pub(crate) struct PartWriter {
     /// The type of the whole key or value.
     of: SqlType,
     has_decimals: bool,
+    /// Whether it is plain JSON with numbers that may or may not have a fraction.
+    has_open_scales: bool,
     /// The types of the columns, if some are written as others.
     unwritten: Option<Vec<SqlType>>,
     /// What stands before the payload in an envelope.
@@ -41,11 +43,17 @@ impl PartWriter {
         schemas: &dyn SchemaStore,
     ) -> Result<PartWriter, CodecError> {
         let written = layout.written();
-        let unwritten = (written != *layout).then(|| layout.columns.iter().map(|(_, of)| of.clone()).collect());
+        // A key may come from a finer time than its format holds.
+        let given = layout.columns.iter().map(|(_, of)| if at.1 == Part::Key { of.fractional() } else { of.clone() });
+        let unwritten =
+            Some(Vec::from_iter(given)).filter(|all| !all.iter().eq(written.columns.iter().map(|(_, of)| of)));
         let layout = &written;
         let of = layout.whole_type();
         let encoding = &layout.encoding;
-        let mut schema = Arc::new(connect_schema(&of, None));
+        let has_open_scales = encoding.format == RecordFormat::Json && of.contains(has_open_scale);
+        let as_decimal =
+            |of: &SqlType| if has_open_scales && has_open_scale(of) { SqlType::decimal(0, 0) } else { of.clone() };
+        let mut schema = Arc::new(connect_schema(&of.with_leaves(&as_decimal), None));
         let mut payload = None;
         if !layout.columns.is_empty() && (encoding.format.has_registry() || encoding.format.is_always_wrapped()) {
             let fetch = || match encoding.schema_id {
@@ -71,6 +79,7 @@ impl PartWriter {
             layout: layout.clone(),
             of,
             has_decimals,
+            has_open_scales,
             unwritten,
             envelope,
             schema,
@@ -103,6 +112,9 @@ impl PartWriter {
                 *value = import(std::mem::take(value), None, of).map_err(named)?;
             }
         }
+        if self.has_open_scales {
+            values.to_mut().iter_mut().zip(columns).for_each(|(value, (_, of))| make_decimals(value, of));
+        }
         let last = values.last().unwrap_or(&Value::Null);
         if encoding.format == RecordFormat::Kafka {
             return Ok((*last != Value::Null).then(|| kafka::write(last, &mut out).map(|()| out)).transpose()?);
@@ -131,5 +143,27 @@ impl PartWriter {
             (None, None) => Format::PLAIN.write(Some(&self.schema), last, &mut out)?,
         }
         Ok(Some(out))
+    }
+}
+
+fn has_open_scale(of: &SqlType) -> bool {
+    of.is_fractional() || of.has_any_scale()
+}
+
+/// Turns the whole values of such types into decimals, which plain JSON writes with their own digits. A schema has one kind of value.
+fn make_decimals(value: &mut Value, of: &SqlType) {
+    match (&mut *value, of) {
+        (Value::Array(items), SqlType::Array(of)) => items.iter_mut().for_each(|item| make_decimals(item, of)),
+        (Value::Struct(all), SqlType::Struct(fields)) => {
+            all.iter_mut().zip(fields).for_each(|(it, (_, of))| make_decimals(it, of))
+        }
+        (Value::Map(entries), SqlType::Map(keys, values)) => {
+            for (key, value) in entries {
+                make_decimals(key, keys);
+                make_decimals(value, values);
+            }
+        }
+        _ if has_open_scale(of) => *value = decimal::of_value(value).map_or(Value::Null, Value::from),
+        _ => {}
     }
 }

@@ -240,7 +240,9 @@ fn widened(site: &CallSite, operator: Arithmetic, sum: &Value, other: &Value) ->
         }
         (SqlType::Decimal { scale, .. }, ..) => exact(*scale),
         (SqlType::Interval, Value::Decimal(_), _) | (SqlType::Interval, _, Value::Decimal(_)) => exact(3),
-        (SqlType::Double, ..) => calculate(operator, sum, other, &SqlType::Double).unwrap_or_default(),
+        (of @ (SqlType::Double | SqlType::Numeric | SqlType::InferredInteger), ..) => {
+            calculate(operator, sum, other, of).unwrap_or_default()
+        }
         (_, Value::Decimal(_), _) | (_, _, Value::Decimal(_)) => exact(0),
         _ => calculate(operator, sum, other, &SqlType::BigInt).unwrap_or_else(|_| exact(0)),
     }

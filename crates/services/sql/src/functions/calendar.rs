@@ -251,7 +251,7 @@ pub(super) fn months_later(micros: i128, months: i64) -> Option<i128> {
 /// PostgreSQL counts from 2000 before it rounds to a microsecond, which decides the last digit.
 fn of_seconds(arguments: &Arguments<'_>) -> Computed<i128> {
     let seconds = Some(arguments.double(0)).filter(|seconds| seconds.abs() < 1e12).ok_or_else(outside_calendar)?;
-    let micros = if arguments.site.result.has_micros() {
+    let micros = if arguments.site.result.counts_micros() {
         ((seconds - f64::from(POSTGRES_EPOCH)) * 1e6).round_ties_even() as i128 + i128::from(POSTGRES_EPOCH) * SECOND
     } else {
         (seconds * 1000.0).round() as i128 * MICROS_PER_MS

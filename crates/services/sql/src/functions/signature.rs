@@ -75,7 +75,10 @@ fn resolve(signature: &str, arguments: &[SqlType]) -> Option<Resolution> {
 
 fn has_same_values(one: &SqlType, other: &SqlType) -> bool {
     let has_months = |of: &SqlType| of.contains(|part| *part == SqlType::CalendarInterval);
-    one.declarable() == other.declarable() && has_months(one) == has_months(other)
+    let is_numeric = |of: &SqlType| of.contains(|part| *part == SqlType::Numeric);
+    one.declarable() == other.declarable()
+        && is_numeric(one) == is_numeric(other)
+        && has_months(one) == has_months(other)
 }
 
 /// Splits at the commas outside of angle brackets.

@@ -1,6 +1,6 @@
 //! The patterns of Java's `DateTimeFormatter`, with English names. Unlike `SimpleDateFormat`, a text has to fit exactly.
 
-use crate::types::time::{CycledTime, MICROS_PER_MS, micros_in, nearest_timestamp, to_clocks, zone};
+use crate::types::time::{CycledTime, micros_in, nearest_timestamp, to_clocks, zone};
 use crate::types::{Computed, bad};
 use jiff::ZonedDateTime;
 use jiff::civil::{Date, DateTime, Time};
@@ -60,8 +60,8 @@ impl TimePattern {
         self.0.iter().map(piece).collect()
     }
 
-    /// Returns the ms since 1970. A zone in the text wins over `zone`, and fields that the pattern lacks are those of 1970-01-01.
-    pub(crate) fn parse(&self, text: &str, zone: &TimeZone) -> Computed<i64> {
+    /// Returns the microseconds since 1970. A zone in the text wins over `zone`, and fields that the pattern lacks are those of 1970-01-01.
+    pub(crate) fn parse(&self, text: &str, zone: &TimeZone) -> Computed<i128> {
         let mut fields = ParsedFields {
             rest: text,
             year: 1970,
@@ -216,12 +216,12 @@ impl ParsedFields<'_> {
         Some(())
     }
 
-    fn instant(&self, zone: &TimeZone) -> Option<i64> {
+    fn instant(&self, zone: &TimeZone) -> Option<i128> {
         let date = Date::new(self.year, self.month, self.day).ok()?;
         let date = self.day_of_year.map_or(Ok(date), |day| date.with().day_of_year(day).build()).ok()?;
         let hour = if self.is_afternoon && self.hour < 12 { self.hour + 12 } else { self.hour };
         let time = Time::new(hour, self.minute, self.second, self.nanosecond).ok()?;
-        micros_in(date.to_datetime(time), self.zone.as_ref().unwrap_or(zone)).div_euclid(MICROS_PER_MS).try_into().ok()
+        Some(micros_in(date.to_datetime(time), self.zone.as_ref().unwrap_or(zone)))
     }
 }
 

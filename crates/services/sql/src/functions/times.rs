@@ -69,7 +69,6 @@ pub(super) fn zone(arguments: &Arguments<'_>, at: usize) -> Computed<TimeZone> {
 fn of_result_type(arguments: &Arguments<'_>, ms: i64) -> Computed<Value> {
     let value = match arguments.site.result {
         SqlType::Date => date::at(ms, Logical::Date),
-        SqlType::Time => date::at(ms, Logical::Time),
         SqlType::Integer => i32::try_from(ms.div_euclid(DAY_MS)).ok().map(Value::Int32),
         SqlType::BigInt => Some(Value::Int64(ms)),
         _ => Some(Value::Timestamp(ms)),
@@ -84,7 +83,11 @@ fn formatted(arguments: &Arguments<'_>, micros: i128) -> Computed<Value> {
 
 fn parsed(arguments: &Arguments<'_>) -> Computed<Value> {
     let pattern = arguments.compiled(1, TimePattern::new)?;
-    of_result_type(arguments, pattern.parse(arguments.text(0), &zone(arguments, 2)?)?)
+    let micros = pattern.parse(arguments.text(0), &zone(arguments, 2)?)?;
+    if arguments.site.result.counts_ms() {
+        return arguments.time_result(Some(micros));
+    }
+    of_result_type(arguments, micros.div_euclid(MICROS_PER_MS).try_into().map_err(|_| outside_calendar())?)
 }
 
 fn shifted(arguments: &Arguments<'_>, direction: i64) -> Computed<Value> {

@@ -87,7 +87,7 @@ pub(crate) fn plan_by(
     plan.drop_unused_fields(purpose);
     plan.extract_calls()?;
     if let Some(grouping) = &mut plan.grouping {
-        if purpose == Purpose::Stored && rules.times == TimeRules::Exact {
+        if purpose == Purpose::Stored && rules.times == TimeRules::Cut {
             grouping.keys.iter_mut().for_each(cut_to_stored);
         }
         grouping.has_member_rows &=
@@ -155,10 +155,12 @@ impl QueryPlan {
 
     /// Returns whether it may compute other rows under [`TimeRules::Coarse`].
     pub(crate) fn needs_exact_times(self) -> bool {
-        self.has_part(&|part| {
-            let is_part = part.site().is_some_and(|site| site.function.name == "DATE_PART");
-            part.of.contains(SqlType::has_micros) || is_part && !part.operands[1].of.is_temporal()
-        })
+        let has_times = |(_, of): &(String, SqlType)| of.contains(SqlType::counts_ms);
+        self.keys.iter().chain(self.sources.iter().flat_map(|it| &it.relation.key.columns)).any(has_times)
+            || self.has_part(&|part| {
+                let is_part = part.site().is_some_and(|site| site.function.name == "DATE_PART");
+                part.of.contains(SqlType::has_micros) || is_part && !part.operands[1].of.is_temporal()
+            })
     }
 
     fn has_part(mut self, is_wanted: &dyn Fn(&Expression) -> bool) -> bool {
@@ -266,12 +268,12 @@ impl QueryPlan {
                 select.span.error(format!("a stored query must select {what}, which becomes the key of its records"))
             };
             let OutputColumn { name, value } = self.outputs.remove(at.ok_or_else(missing)?);
-            self.keys.push((name, value.of.declarable()));
+            self.keys.push((name, value.of.storable()));
             values.push(value);
         }
-        // The key of a result has ms. That of a group is cut after the outputs have found it.
+        // With cut times, the key of a result has ms. That of a group is cut after the outputs have found it.
         let is_finer = values.iter().any(|value| value.of.contains(SqlType::has_micros));
-        if is_finer && times == TimeRules::Exact && self.kind() == RelationKind::Stream {
+        if is_finer && times == TimeRules::Cut && self.kind() == RelationKind::Stream {
             values.iter_mut().for_each(cut_to_stored);
             self.new_key = Some(values);
         }

@@ -58,9 +58,16 @@ impl PlannedSource {
     pub(crate) fn add(
         scope: &mut ColumnScope,
         name: &SourceName,
-        relation: Relation,
+        mut relation: Relation,
         rules: BindingRules<'_>,
     ) -> Checked<PlannedSource> {
+        // A declaration does not say how fine the times in the records are. A stored query declares each source.
+        if !relation.is_undeclared() || !rules.is_transient {
+            let parts = [&mut relation.key, &mut relation.value].into_iter();
+            parts
+                .filter(|it| it.encoding.format != RecordFormat::Kafka)
+                .for_each(|it| it.map_types(|of| rules.computed_as(of.clone())));
+        }
         let own = name.alias.as_ref().map_or_else(|| last_segment(&relation.name), |alias| alias.name());
         let source = Some(scope.add_source(own, name.name.span)?);
         scope.declared.extend(source.filter(|_| !relation.is_undeclared()));
@@ -72,9 +79,9 @@ impl PlannedSource {
                 SourceField::Value(_) | SourceField::Header(_) => true,
                 _ => false,
             };
-            // A stored query reads the key of any topic in ms.
+            // With cut times, a stored query reads the key of any topic in ms.
             let may_cut = !relation.is_undeclared() || !rules.is_transient && matches!(field, SourceField::Key(_));
-            let of = if may_cut && rules.times == TimeRules::Exact { with_cut_times(&of) } else { of };
+            let of = if may_cut && rules.times == TimeRules::Cut { with_cut_times(&of) } else { rules.computed_as(of) };
             let column = ScopeColumn { source, name, value: scope.next_position(of), is_listed };
             let is_fallback = matches!(field, SourceField::ValueText | SourceField::HeaderTexts);
             if is_fallback { &mut scope.fallbacks } else { &mut scope.columns }.push(column);
@@ -84,7 +91,7 @@ impl PlannedSource {
             let own =
                 scope.columns[first..].iter().zip(&fields).filter(|(_, field)| matches!(field, SourceField::Value(_)));
             let operands = own.map(|(column, _)| column.value.clone()).collect();
-            let of = SqlType::Struct(relation.value.columns.clone());
+            let of = rules.computed_as(SqlType::Struct(relation.value.columns.clone()));
             let value = Expression { operator: Operator::Struct, operands, of, span: Span::default() };
             scope.fallbacks.push(ScopeColumn { source, name: "payload".to_owned(), value, is_listed: false });
         }

@@ -233,6 +233,10 @@ impl TopicCatalog for ClusterTopics {
         self.samples.borrow().topics.get(topic).is_some_and(|it| it.is_hidden_table)
     }
 
+    fn null_fields(&self, topic: &str) -> Vec<Vec<String>> {
+        self.samples.borrow().topics.get(topic).map(|it| it.survey.null_fields()).unwrap_or_default()
+    }
+
     fn topic_named(&self, name: &Identifier) -> Checked<Option<String>> {
         Ok(self.named(name)?.map(|topic| topic.name))
     }

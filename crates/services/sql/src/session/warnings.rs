@@ -12,6 +12,7 @@ impl SqlSession {
     pub(super) fn warn_of(&self, definition: &Definition, out: &mut dyn ResultSink) {
         warn_of_retention(definition, out);
         warn_of_having(definition, out);
+        definition.entry.query.iter().filter_map(|query| query.precision_warning()).for_each(|it| out.warn(&it));
         match (&definition.entry.query, &definition.entry.relation) {
             (Some(query), _) if let Ok(plan) = query.view_plan(ViewClock::default()) => {
                 plan.warnings.iter().for_each(|warning| out.warn(warning));

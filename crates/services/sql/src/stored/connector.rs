@@ -27,7 +27,7 @@ const ROWS: &[Setting] = &[
         .doc("Whether the result may have rows that have passed another `HAVING`. `OR REPLACE` writes it."),
     Setting::new(VIEW, Kind::String, "")
         .doc("For a materialized view, its plan, its sources, its result and the start of its computation as JSON. `CREATE` and `REFRESH` write it."),
-    Setting::new(SOURCE_TYPES, Kind::String, "").doc("The exact types of the sources' columns as JSON. `CREATE … AS` writes it."),
+    Setting::new(SOURCE_TYPES, Kind::String, "").doc("The exact types of the columns as JSON. `CREATE … AS` writes it."),
     REGISTRY_URL,
 ];
 

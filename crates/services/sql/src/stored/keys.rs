@@ -32,7 +32,10 @@ impl TableKeys {
     pub(crate) fn of(relation: &Relation) -> Option<TableKeys> {
         let (layout, format) = (&relation.key, relation.key.encoding.format);
         let is_exact = |(_, of): &(String, SqlType)| {
-            matches!(of, SqlType::String | SqlType::Integer | SqlType::BigInt | SqlType::Boolean)
+            matches!(
+                of,
+                SqlType::String | SqlType::Integer | SqlType::BigInt | SqlType::InferredInteger | SqlType::Boolean
+            )
         };
         let is_keyed = relation.kind == RelationKind::Table && !relation.is_key_implicit && !layout.columns.is_empty();
         // Only its own query writes a view, so even an envelope has one spelling.

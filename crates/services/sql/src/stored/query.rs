@@ -12,6 +12,7 @@ use crate::syntax::{parse, quoted_name};
 use crate::topology::{Surroundings, TaskAdditions, stored_topology};
 use crate::types::{NamedTypes, SqlType, TimeRules};
 use crate::view::{ViewClock, ViewEngine, ViewPlan, ViewRows, ViewStore};
+use ottla_client::data::Part;
 use ottla_connector::{Done, Fault, Properties};
 use ottla_streams::{Decision, Topology};
 use std::sync::Arc;
@@ -24,7 +25,9 @@ pub(super) const VERSION: &str = "sql.version";
 /// The version of a new query, unless it needs [`VERSION_WITH_EXACT_TIMES`].
 pub(crate) const NEWEST_VERSION: u8 = VERSION_WITH_PROGRESS;
 /// Like [`VERSION_WITH_PROGRESS`], with [`TimeRules::Exact`].
-const VERSION_WITH_EXACT_TIMES: u8 = 6;
+const VERSION_WITH_EXACT_TIMES: u8 = 8;
+/// Like [`VERSION_WITH_PROGRESS`], with [`TimeRules::Cut`].
+const VERSION_WITH_CUT_TIMES: u8 = 6;
 /// The version of a view. An earlier release refuses it, because it would run another plan than the stored one.
 const VERSION_OF_VIEWS: u8 = 7;
 /// That of a view without a stored plan.
@@ -87,11 +90,11 @@ impl StoredQuery {
         let text = |json: serde_json::Value| json.to_string().replace('$', "\\u0024");
         let statements = text(statements.into());
         let view = self.view.as_ref().map(|view| text(serde_json::json!(view))).unwrap_or_default();
-        let types_of = |source: &Relation| Vec::from_iter(source.value.columns.iter().map(|(_, of)| of.clone()));
-        let source_types = match self.version {
-            VERSION_WITH_EXACT_TIMES => text(serde_json::json!(Vec::from_iter(self.sources.iter().map(types_of)))),
-            _ => String::new(),
-        };
+        let relations = Vec::from_iter(self.sources.iter().chain([&self.target]));
+        let types_of =
+            |(at, part): (usize, Part)| Vec::from_iter(relations[at].part(part).columns.iter().map(|(_, of)| of));
+        let source_types = Vec::from_iter(self.typed_parts().into_iter().map(types_of));
+        let source_types = if source_types.is_empty() { String::new() } else { text(serde_json::json!(source_types)) };
         let topics: Vec<&str> = self.sources.iter().map(|source| source.topic.as_str()).collect();
         let version = self.version.to_string();
         let own = [
@@ -114,7 +117,7 @@ impl StoredQuery {
 
     pub(crate) fn of_config(config: &Properties) -> Checked<StoredQuery> {
         let setting = |name: &str| config.get(name).map_or("", |value| value.trim());
-        let Ok(version @ 1..=VERSION_OF_VIEWS) = setting(VERSION).parse() else {
+        let Ok(version @ 1..=VERSION_WITH_EXACT_TIMES) = setting(VERSION).parse() else {
             return Err(SqlError::new(format!(
                 "{VERSION}={} is unknown to this release; upgrade it",
                 setting(VERSION)
@@ -128,7 +131,7 @@ impl StoredQuery {
         let mut query =
             StoredQuery::of_script(&statements.join(";\n"), setting("name"), view).map_err(|why| damaged(&why))?;
         query.version = version.max(VERSION_WITH_STAMPS);
-        if version == VERSION_WITH_EXACT_TIMES {
+        if !query.typed_parts().is_empty() {
             let misfit = || SqlError::new(format!("{SOURCE_TYPES} does not fit the sources in {STATEMENTS}"));
             query.set_source_types(setting(SOURCE_TYPES)).ok_or_else(misfit)?;
         }
@@ -186,11 +189,23 @@ impl StoredQuery {
         Err(SqlError::new("it must have the definitions of the sources and of the target, and then a SELECT"))
     }
 
-    /// Gives the value columns of the sources their microseconds, which no statement can declare.
+    /// Returns the parts whose types [`SOURCE_TYPES`] has, each with a position among the sources and the target.
+    fn typed_parts(&self) -> Vec<(usize, Part)> {
+        match self.version {
+            VERSION_WITH_CUT_TIMES => (0..self.sources.len()).map(|at| (at, Part::Value)).collect(),
+            VERSION_WITH_EXACT_TIMES => {
+                (0..=self.sources.len()).flat_map(|at| [(at, Part::Key), (at, Part::Value)]).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Gives the columns the precision of their times, which no statement can declare.
     fn set_source_types(&mut self, json: &str) -> Option<()> {
-        let all = serde_json::from_str::<Vec<Vec<SqlType>>>(json).ok().filter(|all| all.len() == self.sources.len())?;
-        for (source, types) in self.sources.iter_mut().zip(all) {
-            let columns = &mut source.value.columns;
+        let parts = self.typed_parts();
+        let all = serde_json::from_str::<Vec<Vec<SqlType>>>(json).ok().filter(|all| all.len() == parts.len())?;
+        for ((at, part), types) in parts.into_iter().zip(all) {
+            let columns = &mut self.sources.get_mut(at).unwrap_or(&mut self.target).part_mut(part).columns;
             if !types.iter().map(SqlType::declarable).eq(columns.iter().map(|(_, of)| of.declarable())) {
                 return None;
             }
@@ -201,19 +216,20 @@ impl StoredQuery {
 
     /// Returns a new query with these rules. If its rows do not depend on them, it gets the version that more releases can run.
     pub(crate) fn with_times(mut self, times: TimeRules) -> Checked<StoredQuery> {
-        self.version = VERSION_WITH_EXACT_TIMES;
+        self.version = if times == TimeRules::Cut { VERSION_WITH_CUT_TIMES } else { VERSION_WITH_EXACT_TIMES };
         if times == TimeRules::Coarse || !self.unfitted_plan()?.needs_exact_times() {
             self.version = NEWEST_VERSION;
-            self.sources.iter_mut().for_each(|source| source.value.make_declarable());
+            self.sources.iter_mut().chain([&mut self.target]).for_each(|it| it.map_types(SqlType::declarable));
         }
         Ok(self)
     }
 
     pub(crate) fn times(&self) -> TimeRules {
-        match &self.view {
-            Some(view) => view.times(),
-            None if self.version == VERSION_WITH_EXACT_TIMES => TimeRules::Exact,
-            None => TimeRules::Coarse,
+        match (&self.view, self.version) {
+            (Some(view), _) => view.times(),
+            (None, VERSION_WITH_EXACT_TIMES) => TimeRules::Exact,
+            (None, VERSION_WITH_CUT_TIMES) => TimeRules::Cut,
+            (None, _) => TimeRules::Coarse,
         }
     }
 
@@ -297,6 +313,12 @@ impl StoredQuery {
         let drops_key = key.columns.is_empty() && plan.keeps_source_key() && self.sources[0].is_key_implicit;
         if types(&plan.keys) != types(&key.columns) && !drops_key {
             return Err(misfit(format!("its key is ({}) instead of ({})", types(&plan.keys), types(&key.columns))));
+        }
+        // Two groups must not share the bytes of a key.
+        for (own, (_, of)) in plan.grouping.iter_mut().flat_map(|it| &mut it.keys).zip(&key.columns) {
+            if self.version == VERSION_WITH_EXACT_TIMES && own.of.contains(SqlType::has_micros) {
+                *own = own.clone().cast_to(of);
+            }
         }
         let mut outputs = std::mem::take(&mut plan.outputs);
         for (column, of) in &value.columns {

@@ -12,7 +12,14 @@ impl StoredQuery {
     /// Returns whether the query reads a result with narrower columns. A query keeps the columns that it was created with.
     pub(crate) fn reads_narrowed(&self, result: &Relation) -> bool {
         let mut sources = self.sources.iter().filter(|source| source.name == result.name);
-        sources.any(|source| source.value.columns.iter().zip(&result.value.columns).any(|(old, new)| old != new))
+        sources.any(|source| {
+            source
+                .value
+                .columns
+                .iter()
+                .zip(&result.value.columns)
+                .any(|(old, new)| old.0 != new.0 || old.1.declarable() != new.1.declarable())
+        })
     }
 
     /// Returns the remedies for a record that fails.

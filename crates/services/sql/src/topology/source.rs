@@ -6,7 +6,7 @@ use crate::catalog::{KeyWindow, Relation};
 use crate::formats::{CodecError, SchemaHeaders, SchemaStore};
 use crate::functions::{TimePattern, map_of};
 use crate::plan::{PlannedSource, SourceField};
-use crate::types::{Computed, bad};
+use crate::types::{Computed, bad, time};
 use jiff::tz::TimeZone;
 use ottla_client::data::Part;
 use ottla_connector::Value;
@@ -210,7 +210,8 @@ fn text_of(bytes: &[u8]) -> Value {
 /// Returns the ms since 1970 in the column that `TIMESTAMP` names.
 pub(super) fn row_time(value: &Value, pattern: Option<&TimePattern>) -> Computed<i64> {
     let parsed = value.as_str().zip(pattern).map(|(text, pattern)| pattern.parse(text, &TimeZone::UTC)).transpose();
-    let time = parsed.map_err(|why| bad(format!("the column of TIMESTAMP: {why}")))?.or(value.as_i64());
+    let micros = parsed.map_err(|why| bad(format!("the column of TIMESTAMP: {why}")))?.or_else(|| time::micros(value));
+    let time = micros.and_then(|micros| i64::try_from(micros.div_euclid(time::MICROS_PER_MS)).ok());
     time.filter(|ms| *ms >= 0).ok_or_else(|| bad("the column of TIMESTAMP is null, or before 1970"))
 }
 

@@ -10,9 +10,13 @@ use ottla_connector::data::Decimal;
 /// The fewest digits behind the point of a quotient of decimals.
 const QUOTIENT_SCALE_MIN: u32 = 6;
 
+/// The digits that a quotient without a scale has beyond those of its operands. PostgreSQL has at least 16 significant ones.
+const QUOTIENT_DIGITS: i32 = 16;
+
 /// Returns the type of the result, or None if the operator does not take these types.
 pub(crate) fn arithmetic_type(operator: Arithmetic, left: &SqlType, right: &SqlType) -> Option<SqlType> {
-    if let Some(of) = temporal_type(operator, left, right) {
+    let [own, other] = [left, right].map(|of| if of.is_integer() { &SqlType::BigInt } else { of });
+    if let Some(of) = temporal_type(operator, own, other) {
         return Some(of);
     }
     let common = left.common(right)?;
@@ -41,12 +45,12 @@ fn temporal_type(operator: Arithmetic, left: &SqlType, right: &SqlType) -> Optio
     Some(match (left, operator, right) {
         (time, Add | Subtract, Interval) | (Interval, Add, time) if time.is_timestamp() => time.clone(),
         (_, Subtract, _) if left.is_timestamp() && right.is_timestamp() => Interval,
-        (Date, Add | Subtract, Integer | BigInt) | (Integer | BigInt, Add, Date) => Date,
+        (Date, Add | Subtract, BigInt) | (BigInt, Add, Date) => Date,
         (Date, Subtract, Date) => Integer,
         (_, Subtract, _) if left.is_time_of_day() && right.is_time_of_day() => Interval,
-        (Interval, Add | Subtract, Interval)
-        | (Interval, Multiply | Divide, Integer | BigInt)
-        | (Integer | BigInt, Multiply, Interval) => Interval,
+        (Interval, Add | Subtract, Interval) | (Interval, Multiply | Divide, BigInt) | (BigInt, Multiply, Interval) => {
+            Interval
+        }
         _ => return None,
     })
 }
@@ -63,6 +67,10 @@ pub(crate) fn calculate(operator: Arithmetic, left: &Value, right: &Value, of: &
             Some((left, right)) => of_decimals(operator, &left, &right, scale.cast_signed()).map(Value::from),
             None => Ok(Value::Null),
         },
+        (SqlType::Numeric | SqlType::InferredInteger, ..) => of_any_scale(operator, left, right, of),
+        (SqlType::Date, Value::Decimal(_), _) | (SqlType::Date, _, Value::Decimal(_)) => {
+            Err(bad("a date takes only whole days"))
+        }
         (_, Value::Decimal(_), _) | (_, _, Value::Decimal(_)) if of.counts_ms() => {
             let exact = calculate(operator, left, right, &SqlType::decimal(0, 3))?;
             // The sum of a TIMESTAMP and a finer interval keeps its fraction.
@@ -117,6 +125,21 @@ fn of_integers(operator: Arithmetic, left: i64, right: i64, of: &SqlType) -> Com
         _ => Some(Value::Int64(number)),
     };
     result.and_then(narrowed).ok_or_else(|| bad(format!("the result is too large for {of}; CAST to a wider type")))
+}
+
+/// Two whole values of an inferred `BIGINT` are divided as integers.
+fn of_any_scale(operator: Arithmetic, left: &Value, right: &Value, of: &SqlType) -> Computed<Value> {
+    let integers = left.as_i64().zip(right.as_i64()).filter(|_| operator != Arithmetic::Divide || of.is_integer());
+    if let Some(Ok(whole)) = integers.map(|(left, right)| of_integers(operator, left, right, of)) {
+        return Ok(whole);
+    }
+    let Some((left, right)) = decimal::of_value(left).zip(decimal::of_value(right)) else { return Ok(Value::Null) };
+    let scale = match operator {
+        Arithmetic::Add | Arithmetic::Subtract | Arithmetic::Remainder => left.scale().max(right.scale()),
+        Arithmetic::Multiply => left.scale() + right.scale(),
+        Arithmetic::Divide => left.scale().max(0) + right.precision().cast_signed() + QUOTIENT_DIGITS,
+    };
+    decimal::shortest(&of_decimals(operator, &left, &right, scale)?)
 }
 
 fn of_decimals(operator: Arithmetic, left: &Decimal, right: &Decimal, scale: i32) -> Computed<Decimal> {

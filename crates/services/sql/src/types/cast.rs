@@ -71,13 +71,18 @@ pub(crate) fn parse_as(text: &str, to: &SqlType) -> Computed<Value> {
         SqlType::Decimal { precision, scale } => {
             trimmed.parse::<Decimal>().ok().map(|it| decimal::fit(&it, *precision, *scale)).transpose()?
         }
+        SqlType::Numeric | SqlType::InferredInteger => {
+            trimmed.parse().ok().map(|it| decimal::shortest(&it)).transpose()?
+        }
         SqlType::Date => time::parse_date(trimmed).map(Value::Date),
-        SqlType::Time | SqlType::MicroTime | SqlType::CutTime => {
+        SqlType::Time | SqlType::MicroTime | SqlType::CutTime | SqlType::FractionalTime => {
             time::parse_time(trimmed).and_then(|micros| time::of_micros(micros, to))
         }
-        SqlType::Timestamp | SqlType::Instant | SqlType::LocalTimestamp | SqlType::CutTimestamp => {
-            time::parse_micros(trimmed).and_then(|micros| time::of_micros(micros, to))
-        }
+        SqlType::Timestamp
+        | SqlType::Instant
+        | SqlType::LocalTimestamp
+        | SqlType::CutTimestamp
+        | SqlType::FractionalTimestamp => time::parse_micros(trimmed).and_then(|micros| time::of_micros(micros, to)),
         SqlType::Interval => read_interval(trimmed).filter(|it| it.months == 0).map(|it| Value::Int64(it.ms)),
         SqlType::Null
         | SqlType::CalendarInterval
@@ -118,6 +123,9 @@ fn number_as(value: &Value, to: &SqlType) -> Computed<Value> {
         SqlType::Integer => i32::try_from(whole()?).map(Value::Int32).map_err(|_| misfit()),
         SqlType::BigInt | SqlType::Interval => whole().map(Value::Int64),
         SqlType::Decimal { precision, scale } => decimal::fit(&exact()?, *precision, *scale),
+        _ if to.has_any_scale() => {
+            value.as_i64().map_or_else(|| decimal::shortest(&exact()?), |it| Ok(Value::Int64(it)))
+        }
         _ => as_double(value).map(Value::Float64).ok_or_else(misfit),
     }
 }

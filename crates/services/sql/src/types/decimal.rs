@@ -87,6 +87,18 @@ pub(crate) fn fit_exactly(number: &Decimal, precision: u32, scale: u32) -> Compu
     fit(&cut, precision, scale)
 }
 
+/// Returns the one value that a number has in a type without a scale.
+pub(crate) fn shortest(number: &Decimal) -> Computed<Value> {
+    let digits = number.unscaled().to_string();
+    let zeros = i32::try_from(digits.len() - digits.trim_end_matches('0').len()).unwrap_or(i32::MAX);
+    let scale = if digits == "0" { 0 } else { number.scale().saturating_sub(zeros).max(0) };
+    if scale.cast_unsigned() > SHIFT_MAX {
+        return Err(bad(format!("the number has more than {SHIFT_MAX} digits")));
+    }
+    let short = rescale(number, scale, Rounding::TowardZero)?;
+    Ok(i64::try_from(short.unscaled()).ok().filter(|_| scale == 0).map_or_else(|| short.into(), Value::Int64))
+}
+
 /// Returns the digits of a number without an exponent.
 pub(crate) fn plain_text(number: &Decimal) -> String {
     let Ok(scale @ 1..) = usize::try_from(number.scale()) else { return number.to_string() };

@@ -3,6 +3,7 @@
 mod arithmetic;
 mod cast;
 mod compare;
+mod cut;
 pub(crate) mod decimal;
 mod row_key;
 mod sql_type;

@@ -80,11 +80,11 @@ pub enum SqlType {
     },
     Bytes,
     Date,
-    /// The time of day of ksqlDB and of declared columns, in ms.
+    /// A time of day in whole ms.
     Time,
     /// PostgreSQL's `time`, in microseconds.
     MicroTime,
-    /// The timestamp of ksqlDB and of declared columns: an instant in ms.
+    /// An instant in whole ms, as some formats and the queries of earlier releases have it.
     Timestamp,
     /// PostgreSQL's `timestamptz`: an instant in microseconds. `time.rs` describes the values.
     Instant,
@@ -97,11 +97,19 @@ pub enum SqlType {
     Array(Box<SqlType>),
     Map(Box<SqlType>, Box<SqlType>),
     Struct(Vec<(String, SqlType)>),
-    /// A [`SqlType::Timestamp`] from a declared or stored column, which may have cut microseconds off. A finer time of a row is cut
-    /// too when it is compared with it, so that a time equals its own copy. Only expressions have this type, and no relation does.
+    /// A declared [`SqlType::Timestamp`] in a query of an earlier release, which cuts a finer time to compare it with this one.
     CutTimestamp,
     /// The same for a [`SqlType::Time`].
     CutTime,
+    /// ksqlDB's `TIMESTAMP` with microseconds. Formats count its ms, so a time without a fraction has the bytes of ksqlDB.
+    FractionalTimestamp,
+    /// The same for ksqlDB's `TIME`.
+    FractionalTime,
+    /// PostgreSQL's `numeric` without a scale. A whole value is an integer, and any other a decimal that ends with no zero.
+    Numeric,
+    /// A `BIGINT` that a view has inferred from plain JSON. A later record may have a fraction, so its values are those of
+    /// [`SqlType::Numeric`]. The state of the view holds both kinds, and so outlasts that record.
+    InferredInteger,
 }
 
 impl SqlType {
@@ -122,9 +130,18 @@ impl SqlType {
         SqlType::Map(keys.into(), values.into())
     }
 
-    /// Returns whether the type is one of the four types of numbers.
+    /// Returns whether the type is a type of numbers.
     pub fn is_number(&self) -> bool {
-        *self == SqlType::Double || self.digits().is_some()
+        *self == SqlType::Double || self.has_any_scale() || self.digits().is_some()
+    }
+
+    /// Returns whether it is an exact number whose values each have their own scale.
+    pub(crate) fn has_any_scale(&self) -> bool {
+        matches!(self, SqlType::Numeric | SqlType::InferredInteger)
+    }
+
+    pub(crate) fn is_integer(&self) -> bool {
+        matches!(self, SqlType::Integer | SqlType::BigInt | SqlType::InferredInteger)
     }
 
     pub(crate) fn is_nested(&self) -> bool {
@@ -136,35 +153,42 @@ impl SqlType {
     }
 
     pub(crate) fn is_time_of_day(&self) -> bool {
-        matches!(self, SqlType::Time | SqlType::MicroTime | SqlType::CutTime)
+        matches!(self, SqlType::Time | SqlType::MicroTime | SqlType::CutTime | SqlType::FractionalTime)
     }
 
     /// Returns whether it is a time that keeps microseconds.
     pub(crate) fn has_micros(&self) -> bool {
+        self.counts_micros() || self.is_fractional()
+    }
+
+    pub(crate) fn is_fractional(&self) -> bool {
+        matches!(self, SqlType::FractionalTimestamp | SqlType::FractionalTime)
+    }
+
+    /// Returns whether it is a time that a format writes in microseconds, or else as a text.
+    pub(crate) fn counts_micros(&self) -> bool {
         matches!(self, SqlType::Instant | SqlType::LocalTimestamp | SqlType::MicroTime)
     }
 
     /// Returns whether the type is a timestamp, with or without a zone.
     pub fn is_timestamp(&self) -> bool {
-        matches!(self, SqlType::Timestamp | SqlType::Instant | SqlType::LocalTimestamp | SqlType::CutTimestamp)
+        matches!(
+            self,
+            SqlType::Timestamp
+                | SqlType::Instant
+                | SqlType::LocalTimestamp
+                | SqlType::CutTimestamp
+                | SqlType::FractionalTimestamp
+        )
     }
 
-    pub(crate) fn is_cut(&self) -> bool {
-        matches!(self, SqlType::CutTimestamp | SqlType::CutTime)
-    }
-
-    /// Returns the type that its times have after they are cut to a ms.
-    pub(crate) fn cut(&self) -> SqlType {
+    /// Returns the type whose times all keep microseconds.
+    pub(crate) fn fractional(&self) -> SqlType {
         self.with_leaves(&|leaf| match leaf {
-            _ if leaf.is_timestamp() => SqlType::CutTimestamp,
-            _ if leaf.is_time_of_day() => SqlType::CutTime,
+            SqlType::Timestamp => SqlType::FractionalTimestamp,
+            SqlType::Time => SqlType::FractionalTime,
             other => other.clone(),
         })
-    }
-
-    /// Returns the type with the same values whose times cut no others.
-    pub(crate) fn uncut(&self) -> SqlType {
-        self.with_leaves(&|leaf| if leaf.is_cut() { leaf.declarable() } else { leaf.clone() })
     }
 
     /// Returns whether the values are ms that may have a fraction.
@@ -206,8 +230,15 @@ impl SqlType {
             _ if leaf.is_timestamp() => SqlType::Timestamp,
             _ if leaf.is_time_of_day() => SqlType::Time,
             SqlType::CalendarInterval => SqlType::Interval,
+            SqlType::Numeric => UNSIZED_DECIMAL,
+            SqlType::InferredInteger => SqlType::BigInt,
             other => other.clone(),
         })
+    }
+
+    /// Like [`SqlType::declarable`], but a time that [`SqlType::counts_micros`] stays. A stored query can read and write it.
+    pub(crate) fn storable(&self) -> SqlType {
+        self.with_leaves(&|leaf| if leaf.counts_micros() { leaf.clone() } else { leaf.declarable() })
     }
 
     /// Returns the type of a value that is computed from others. Its texts may be times if theirs may.
@@ -288,6 +319,9 @@ impl SqlType {
             (Null, known) | (known, Null) => known.clone(),
             (Integer, BigInt) | (BigInt, Integer) => BigInt,
             (Double, number) | (number, Double) if number.is_number() => Double,
+            _ if self.is_integer() && other.is_integer() => SqlType::InferredInteger,
+            (any, number) | (number, any) if any.has_any_scale() && number.is_number() => SqlType::Numeric,
+            _ if !self.is_nested() && self.fractional() == other.fractional() => self.fractional(),
             (Date, time) | (time, Date) if time.is_timestamp() => time.clone(),
             _ if (self.is_cut() || other.is_cut()) && self.uncut() == other.uncut() => self.cut(),
             _ if self.is_timestamp() && other.is_timestamp() => SqlType::Instant,
@@ -317,12 +351,6 @@ impl SqlType {
                 SqlType::decimal(whole.max(other_whole), scale.max(other_scale))
             }
         })
-    }
-
-    /// Returns the type in which the values of two columns are compared. Beside a cut time, that is a cut time.
-    pub(crate) fn compared(&self, other: &SqlType) -> Option<SqlType> {
-        let common = self.common(other)?;
-        Some(if self.contains(SqlType::is_cut) || other.contains(SqlType::is_cut) { common.cut() } else { common })
     }
 
     /// Returns whether `wider` holds every value of this type.
@@ -415,6 +443,7 @@ impl fmt::Display for SqlType {
         match self {
             SqlType::Decimal { precision, scale } => write!(f, "DECIMAL({precision}, {scale})"),
             SqlType::Interval | SqlType::CalendarInterval => f.write_str("INTERVAL"),
+            SqlType::Numeric => f.write_str("NUMERIC"),
             SqlType::Array(items) => write!(f, "ARRAY<{items}>"),
             SqlType::Map(keys, values) => write!(f, "MAP<{keys}, {values}>"),
             SqlType::Struct(fields) => {

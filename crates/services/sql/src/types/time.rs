@@ -33,7 +33,7 @@ pub(crate) fn whole_ms(value: &Value) -> Option<i64> {
     micros(value)?.div_euclid(MICROS_PER_MS).try_into().ok()
 }
 
-/// Returns an interval, a timestamp or its time of day. The types of declared columns drop the fraction of a ms.
+/// Returns an interval, a timestamp or its time of day. A type of whole ms drops the fraction.
 pub(crate) fn of_micros(micros: i128, of: &SqlType) -> Option<Value> {
     let micros = if of.is_time_of_day() { micros.rem_euclid(i128::from(DAY_MS) * MICROS_PER_MS) } else { micros };
     let ms = i64::try_from(micros.div_euclid(MICROS_PER_MS)).ok()?;
@@ -232,7 +232,7 @@ pub(crate) fn calendar_interval_text(value: &Value) -> String {
 /// Returns a text in which a date or a timestamp of ISO 8601 sorts by its time, or None if the text is neither.
 pub(crate) fn sortable_time(text: &str, rules: TimeRules) -> Option<String> {
     let [_, _, _, _, b'-', _, _, b'-', _, _, rest @ ..] = text.as_bytes() else { return None };
-    let ms = parse_timestamp(text).filter(|ms| rules == TimeRules::Exact || *ms <= COARSE_MS_MAX)?;
+    let ms = parse_timestamp(text).filter(|ms| rules != TimeRules::Coarse || *ms <= COARSE_MS_MAX)?;
     let fraction = rest.iter().skip_while(|byte| **byte != b'.').skip(1).take_while(|byte| byte.is_ascii_digit());
     let finer: String = fraction.skip(3).map(|digit| char::from(*digit)).collect();
     let sortable = timestamp_text(ms) + finer.trim_end_matches('0');

@@ -6,7 +6,11 @@ pub(crate) enum TimeRules {
     /// A stored query reads all times in ms, and a comparison never drops a fraction. `TO_TIMESTAMP` rounds to a ms. Each 24 hours
     /// of an interval are a day. An inferred text with a time after [`COARSE_MS_MAX`] is compared as a text.
     Coarse,
-    /// Every query computes in microseconds. A time of a row is cut to its ms only for a comparison with a declared or stored column.
+    /// Declared and stored columns have ms, and the time of a row is cut to its ms for a comparison with one. No new query has
+    /// these rules, and no stored plan.
+    #[serde(skip)]
+    Cut,
+    /// Each time keeps its microseconds, so no comparison needs a rule of its own.
     #[default]
     Exact,
 }

@@ -54,6 +54,8 @@ pub(crate) struct FinitePlanner<'a> {
     pub(super) subquery_count: Cell<usize>,
     copied_parts: Cell<usize>,
     rewrite: fn(RowOperator) -> RowOperator,
+    /// Changes each source before its first use.
+    adapt: &'a dyn Fn(Relation) -> Relation,
     pub(in crate::finite) uses: Option<&'a RefCell<NameUses>>,
 }
 
@@ -75,6 +77,7 @@ impl<'a> FinitePlanner<'a> {
             subquery_count: Cell::default(),
             copied_parts: Cell::default(),
             rewrite: rewritten,
+            adapt: &std::convert::identity,
             uses: None,
         }
     }
@@ -82,6 +85,10 @@ impl<'a> FinitePlanner<'a> {
     /// Lets the binder report what the statement takes from its sources.
     pub(crate) fn reporting(self, uses: &'a RefCell<NameUses>) -> FinitePlanner<'a> {
         FinitePlanner { uses: Some(uses), ..self }
+    }
+
+    pub(crate) fn adapting(self, adapt: &'a dyn Fn(Relation) -> Relation) -> FinitePlanner<'a> {
+        FinitePlanner { adapt, ..self }
     }
 
     #[cfg(test)]
@@ -147,7 +154,7 @@ impl<'a> FinitePlanner<'a> {
         if let Some(known) = self.relations.borrow().get(&key) {
             return Ok(known.clone());
         }
-        let relation = self.definer.relation(name).map_err(|error| error.or_at(name.span))?;
+        let relation = (self.adapt)(self.definer.relation(name).map_err(|error| error.or_at(name.span))?);
         self.relations.borrow_mut().insert(key, relation.clone());
         Ok(relation)
     }

@@ -4,7 +4,6 @@ use crate::expression::{Expression, Operator};
 use crate::finite::operators::{RecordBounds, SelectedKey, TopicScan};
 use crate::plan::{PlannedSource, SourceField};
 use crate::syntax::tree::Comparison;
-use crate::types::SqlType;
 use ottla_connector::Value;
 use ottla_connector::data::date::instant;
 use std::ops::RangeInclusive;
@@ -44,7 +43,7 @@ fn demanded(condition: &Expression, column: usize) -> Option<Value> {
         return None;
     };
     [(left, right), (right, left)].into_iter().find_map(|(own, other)| {
-        let fits = other.of == own.of || (&other.of, &own.of) == (&SqlType::Integer, &SqlType::BigInt);
+        let fits = other.of == own.of || other.of.is_integer() && own.of.is_integer() && other.of.widens_to(&own.of);
         (own.column() == Some(column) && fits).then(|| other.clone().cast_to(&own.of).folded().constant().cloned())?
     })
 }

@@ -24,7 +24,7 @@ pub(crate) struct ViewDefinition {
     pub(crate) computation: i64,
     /// Where the computation begins in each topic.
     pub(crate) origins: BTreeMap<String, SourceOrigin>,
-    /// Whether the computation has [`TimeRules::Exact`].
+    /// Whether a text view has [`TimeRules::Cut`] instead of [`TimeRules::Coarse`], or any other view has [`TimeRules::Exact`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_exact_times: bool,
     /// None for a text view.
@@ -98,7 +98,11 @@ impl SourceOrigin {
 
 impl ViewDefinition {
     pub(crate) fn times(&self) -> TimeRules {
-        if self.has_exact_times { TimeRules::Exact } else { TimeRules::Coarse }
+        match (self.has_exact_times, &self.plan) {
+            (false, _) => TimeRules::Coarse,
+            (true, None) => TimeRules::Cut,
+            (true, Some(_)) => TimeRules::Exact,
+        }
     }
 
     /// Returns each of its sources once.
