@@ -2,7 +2,7 @@
 //!
 //! | format | a time is written as |
 //! |---|---|
-//! | `JSON`, `DELIMITED` | ksqlDB's number of ms, with a fraction if the time has one |
+//! | `JSON` | ksqlDB's number of ms, with a fraction if the time has one |
 //! | `AVRO`, `CONNECT_JSON` | microseconds if the schema of a source has those, and otherwise ms. A registered schema keeps its unit. |
 //! | any other | ms |
 
@@ -10,10 +10,14 @@ use super::definer::Definer;
 use super::entries::CatalogEntry;
 use crate::catalog::Relation;
 use crate::error::Checked;
-use crate::formats::RecordFormat;
+use crate::expression::Expression;
+use crate::formats::{PartLayout, RecordFormat};
 use crate::stored::StoredQuery;
 use crate::types::{SqlType, TimeRules};
 use ottla_client::data::Part;
+
+/// The functions that make the usual keys of groups, which have no microseconds.
+const WHOLE_TIMES: [&str; 3] = ["DATE_TRUNC", "DATE_BIN", "FROM_UNIXTIME"];
 
 impl<'a> Definer<'a> {
     /// Returns what `define` gives with exact times, or else with earlier rules. An existing result or state may fit only those.
@@ -26,6 +30,8 @@ impl<'a> Definer<'a> {
         let earlier = Definer { times: old.map_or(TimeRules::Coarse, StoredQuery::times), ..self };
         match old {
             Some(old) if !old.admits_exact_times() || earlier.times == self.times => define(earlier),
+            // The rows of one stored key would get several keys with a fraction.
+            Some(old) if old.view.is_none() && has_times(&old.target.key) => define(earlier),
             Some(_) | None => define(self).or_else(|error| define(earlier).map_err(|_| error)),
         }
     }
@@ -37,8 +43,7 @@ impl<'a> Definer<'a> {
         for part in [Part::Key, Part::Value].into_iter().filter(|_| self.times == TimeRules::Exact) {
             let layout = relation.part_mut(part);
             let mut registered = layout.clone();
-            let has_times = layout.columns.iter().any(|(_, of)| of.contains(SqlType::counts_ms));
-            if has_times
+            if has_times(layout)
                 && layout.encoding.format == RecordFormat::Avro
                 && registered.infer(&topic, part, self.schemas).is_ok()
             {
@@ -75,19 +80,29 @@ impl<'a> Definer<'a> {
 }
 
 impl StoredQuery {
-    /// Returns a warning if the result drops microseconds that a source may have.
+    /// Returns a warning if the result drops microseconds that its times may have.
     pub(crate) fn precision_warning(&self) -> Option<String> {
-        let is_finer = |it: &Relation| counts_micros(it) || it.value.encoding.format == RecordFormat::Protobuf;
         let is_whole = |of: &SqlType| matches!(of, SqlType::Timestamp | SqlType::Time);
-        let mut parts = [("VALUE", &self.target.value), ("KEY", &self.target.key)].into_iter();
-        let (part, (column, _)) =
-            parts.find_map(|(part, it)| Some((part, it.columns.iter().find(|(_, of)| of.contains(is_whole))?)))?;
-        // Avro has ms beside microseconds only for a time that has no more.
-        let is_chosen = counts_micros(&self.target) && part == "VALUE";
-        (self.times() == TimeRules::Exact && self.sources.iter().any(is_finer) && !is_chosen).then(|| {
-            format!("The column {column} is written in milliseconds, so it does not equal a time with microseconds. {part}_FORMAT='JSON' keeps them.")
+        let plan = self.unfitted_plan().ok();
+        let keys = plan.iter().flat_map(|it| &it.grouping).flat_map(|it| &it.keys);
+        let is_rounded = |key: &Expression| key.site().is_some_and(|site| WHOLE_TIMES.contains(&site.function.name));
+        let rounded = Vec::from_iter(keys.map(is_rounded));
+        let keys = self.target.key.columns.iter().enumerate().filter(|(at, _)| rounded.get(*at) != Some(&true));
+        // A schema with microseconds has ms only for a time that has no more.
+        let values = self.target.value.columns.iter().filter(|_| !counts_micros(&self.target));
+        let mut columns = values.map(|it| ("VALUE", it)).chain(keys.map(|(_, it)| ("KEY", it)));
+        let (part, (column, _)) = columns.find(|(_, (_, of))| of.contains(is_whole))?;
+        let is_open = |it: &PartLayout| has_times(it) && !it.encoding.format.has_named_types();
+        let is_finer = self.sources.iter().any(|it| counts_micros(it) || is_open(&it.value))
+            || plan.is_some_and(|plan| plan.has_part(&|it| it.of.counts_micros() && it.constant().is_none()));
+        (is_finer && self.times() == TimeRules::Exact).then(|| {
+            format!("The column {column} is written in milliseconds, so it drops the microseconds of a time. {part}_FORMAT='JSON' keeps them.")
         })
     }
+}
+
+fn has_times(layout: &PartLayout) -> bool {
+    layout.columns.iter().any(|(_, of)| of.contains(SqlType::counts_ms))
 }
 
 fn counts_micros(relation: &Relation) -> bool {

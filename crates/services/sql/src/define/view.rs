@@ -11,7 +11,7 @@ use crate::settings::{ERRORS_AS_NULL, NULLS, TASKS, TOPIC_PREFIX};
 use crate::stored::{StoredQuery, ViewDefinition};
 use crate::syntax::tree::{CreateRelation, Identifier, RelationKind, Select, StatementTree};
 use crate::syntax::{Statement, parse};
-use crate::types::{SqlType, TimeRules};
+use crate::types::SqlType;
 use crate::view::{PackedPlan, StoredPlan};
 use ottla_client::data::Part;
 use std::collections::BTreeSet;
@@ -114,7 +114,7 @@ impl Definer<'_> {
             target,
             computation: self.topics.now_ms(),
             origins: Default::default(),
-            has_exact_times: self.times == TimeRules::Exact,
+            has_cut_times: false,
             plan: Some(PackedPlan::of(&plan).map_err(|error| error.or_at(select.span))?),
         };
         self.add_origins(&mut view, &plan, before, request.accepts_loss).map_err(|error| error.or_at(span))?;

@@ -28,7 +28,7 @@ pub(crate) struct NameUses {
     pub(crate) integer_uses: usize,
     /// How often it computes a decimal from such a number. A `DOUBLE` may round that result.
     pub(crate) decimal_uses: usize,
-    /// Whether it divides an inferred integer of a view by an exact number. A fraction in any record changes each such quotient.
+    /// Whether it divides an inferred integer of a view by another integer. A fraction in any record changes each such quotient.
     pub(crate) divides_inferred: bool,
     /// The spans of the texts that it reads from fields without a cast. Each has whether its samples were of several kinds.
     pub(crate) texts: BTreeMap<[usize; 2], bool>,
@@ -67,11 +67,7 @@ impl Binder<'_> {
         if matches!(quotient.of, SqlType::Integer | SqlType::BigInt) {
             self.note_integers(quotient);
         }
-        let is_inferred = |part: &Expression| part.of == SqlType::InferredInteger;
-        let is_exact = |operand: &Expression| operand.of.has_any_scale() && operand.find(&is_inferred).is_some();
-        self.note(|uses| {
-            uses.divides_inferred |= quotient.of != SqlType::Double && quotient.operands.iter().any(is_exact)
-        });
+        self.note(|uses| uses.divides_inferred |= quotient.of == SqlType::InferredInteger);
     }
 
     pub(super) fn note_call(&self, function: &str, arguments: &[Expression]) {

@@ -1,6 +1,6 @@
 //! The format DELIMITED: one line of CSV without names. An empty cell is null.
 
-use super::connect::{of_fractional_ms, of_integer};
+use super::connect::of_integer;
 use crate::types::{Computed, SqlType, bad, decimal, parse_as};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_connector::Value;
@@ -28,11 +28,6 @@ pub(super) fn read_cell(cell: &str, to: &SqlType) -> Computed<Value> {
     match (to, cell.parse().ok().filter(|_| to.is_temporal())) {
         _ if cell.is_empty() => Ok(Value::Null),
         (_, Some(number)) => of_integer(number, to).ok_or_else(|| bad(format!("the number is no {to}"))),
-        _ if to.counts_ms()
-            && let Some(time) = cell.parse().ok().and_then(|ms| of_fractional_ms(ms, to)) =>
-        {
-            Ok(time)
-        }
         (SqlType::Bytes, _) => BASE64_STANDARD.decode(cell).map(Value::Bytes).map_err(|_| bad("the text is no Base64")),
         (SqlType::Decimal { precision, scale }, _) => decimal::fit_exactly(&cell.trim().parse()?, *precision, *scale),
         _ => parse_as(cell, to),

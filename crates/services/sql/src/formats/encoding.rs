@@ -122,9 +122,9 @@ impl RecordFormat {
         self.has_registry() || matches!(self, RecordFormat::Json | RecordFormat::ConnectJson)
     }
 
-    /// Returns whether each value chooses its own digits, so that a number of ms can have a fraction.
+    /// Returns whether a number of ms can have a fraction. ksqlDB drops that in JSON, but fails on it in a cell of `DELIMITED`.
     pub(crate) fn has_fractions(self) -> bool {
-        matches!(self, RecordFormat::Json | RecordFormat::Delimited)
+        self == RecordFormat::Json
     }
 
     /// Returns whether its schemas can name Debezium's types, such as a time in microseconds.

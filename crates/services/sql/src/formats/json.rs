@@ -86,7 +86,9 @@ pub(super) fn is_expected(json: &str, of: &SqlType) -> bool {
         (Some(b'"'), _) => of.is_text(),
         (Some(b'-' | b'0'..=b'9'), SqlType::Double) => json.len() < 16 || json.contains('.'),
         (Some(b'-' | b'0'..=b'9'), SqlType::JsonOrText { .. }) => false,
-        (_, SqlType::BigInt) => json.len() < 19 && json.bytes().all(|byte| matches!(byte, b'-' | b'0'..=b'9')),
+        (_, SqlType::BigInt | SqlType::InferredInteger) => {
+            json.len() < 19 && json.bytes().all(|byte| matches!(byte, b'-' | b'0'..=b'9'))
+        }
         _ => of.has_json(),
     }
 }

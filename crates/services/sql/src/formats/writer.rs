@@ -50,7 +50,7 @@ impl PartWriter {
         let layout = &written;
         let of = layout.whole_type();
         let encoding = &layout.encoding;
-        let has_open_scales = encoding.format == RecordFormat::Json && of.contains(has_open_scale);
+        let has_open_scales = encoding.format.has_fractions() && of.contains(has_open_scale);
         let as_decimal =
             |of: &SqlType| if has_open_scales && has_open_scale(of) { SqlType::decimal(0, 0) } else { of.clone() };
         let mut schema = Arc::new(connect_schema(&of.with_leaves(&as_decimal), None));

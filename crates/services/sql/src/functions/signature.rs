@@ -75,9 +75,8 @@ fn resolve(signature: &str, arguments: &[SqlType]) -> Option<Resolution> {
 
 fn has_same_values(one: &SqlType, other: &SqlType) -> bool {
     let has_months = |of: &SqlType| of.contains(|part| *part == SqlType::CalendarInterval);
-    let is_numeric = |of: &SqlType| of.contains(|part| *part == SqlType::Numeric);
     one.declarable() == other.declarable()
-        && is_numeric(one) == is_numeric(other)
+        && one.contains(SqlType::has_any_scale) == other.contains(SqlType::has_any_scale)
         && has_months(one) == has_months(other)
 }
 

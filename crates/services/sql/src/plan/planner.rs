@@ -163,7 +163,7 @@ impl QueryPlan {
             })
     }
 
-    fn has_part(mut self, is_wanted: &dyn Fn(&Expression) -> bool) -> bool {
+    pub(crate) fn has_part(mut self, is_wanted: &dyn Fn(&Expression) -> bool) -> bool {
         let is_in_input = self.of_input_rows().any(|expression| expression.find(is_wanted).is_some());
         let calls = self.grouping.iter().flat_map(|grouping| &grouping.aggregates).chain(&self.exploded);
         let mut others = self.outputs.iter().map(|output| &output.value).chain(&self.having).chain(calls);

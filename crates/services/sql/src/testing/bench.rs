@@ -158,7 +158,7 @@ impl TestBench {
         }
     }
 
-    fn define(&mut self, mut definition: Definition) -> Checked<()> {
+    pub(super) fn define(&mut self, mut definition: Definition) -> Checked<()> {
         if definition.is_unchanged() {
             return Ok(());
         }

@@ -32,6 +32,8 @@ mod text_views;
 mod times;
 #[cfg(test)]
 mod view_judge;
+#[cfg(test)]
+mod view_numbers;
 mod views;
 
 #[cfg(test)]

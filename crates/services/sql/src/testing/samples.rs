@@ -11,7 +11,9 @@ use crate::error::Checked;
 use crate::formats::{SchemaHeaders, Widening};
 use crate::plan::Purpose;
 use crate::stored::{QueryChains, TableHistories};
-use crate::syntax::tree::Identifier;
+use crate::syntax::parse;
+use crate::syntax::tree::{Identifier, StatementTree};
+use crate::view::ViewClock;
 use ottla_connector::Value;
 use ottla_schema::Format;
 use ottla_schema::client::Definition;
@@ -23,7 +25,7 @@ struct SampledTopic<'a>(&'a TestBench, usize);
 impl SampledTopic<'_> {
     fn survey(&self) -> TopicSurvey {
         let mut survey = TopicSurvey::default();
-        for record in self.0.topics.log.iter().take(self.1) {
+        for record in self.0.topics.log.iter().filter(|record| &*record.topic == "t").take(self.1) {
             survey.add(None, record.value.as_deref().map(|value| (value, SchemaHeaders::default())), Widening::Any);
         }
         survey
@@ -51,6 +53,10 @@ impl TopicCatalog for SampledTopic<'_> {
         self.0.topics.gapped_histories(topic, chains)
     }
 
+    fn null_fields(&self, _: &str) -> Vec<Vec<String>> {
+        self.survey().null_fields()
+    }
+
     fn undeclared(&self, _: &Identifier, purpose: Purpose) -> Checked<Option<Relation>> {
         let survey = self.survey();
         let value = survey.described_values("t", &*self.0.schemas)?;
@@ -69,6 +75,18 @@ impl TestBench {
     /// Returns the rows of a query for which all records are samples.
     pub(super) fn surveyed(&self, select: &str) -> String {
         self.with_samples(usize::MAX, select).map_or_else(|error| error.to_string(), |result| lines(&result).join(", "))
+    }
+
+    /// Creates the view `v` over the records so far, and returns its warnings.
+    pub(super) fn create_surveyed(&mut self, options: &str, select: &str) -> Vec<String> {
+        let text = format!("CREATE MATERIALIZED VIEW v {options} AS {select}");
+        let statement = &parse(&text).unwrap()[0];
+        let StatementTree::Create(create) = &statement.tree else { unreachable!("the text begins with CREATE") };
+        let definer = Definer { topics: &SampledTopic(self, usize::MAX), ..self.definer() };
+        let definition = definer.create(statement, create).unwrap_or_else(|error| panic!("{select}: {error}"));
+        let plan = definition.entry.query.as_ref().unwrap().view_plan(ViewClock::default()).unwrap();
+        self.define(definition).unwrap();
+        plan.warnings
     }
 
     /// Registers a schema under another subject than that of the topic.

@@ -1,7 +1,7 @@
 //! A view without a stored plan gets the plan that its state was computed with, whatever else the planner learns.
 //!
 //! Each line of `tests/plans/text_views.txt` has two fingerprints and a query over `tests/plans/sources.jsonl`. The first is that of
-//! a view of commit 5809b86, and the second that of a view with `has_exact_times`. A fingerprint has the start of the signature that
+//! a view of commit 5809b86, and the second that of one with `has_exact_times`. A fingerprint has the start of the signature that
 //! such a view has stored, and a digest of its operators. No line ever changes, because users have those views.
 
 use super::rewrites::select_of;

@@ -19,6 +19,11 @@ pub(crate) fn arithmetic_type(operator: Arithmetic, left: &SqlType, right: &SqlT
     if let Some(of) = temporal_type(operator, own, other) {
         return Some(of);
     }
+    // This quotient has digits for a fraction anyway, so it keeps the scale that it has in a `SELECT`.
+    let has_scale =
+        operator == Arithmetic::Divide && [left, right].iter().any(|of| matches!(of, SqlType::Decimal { .. }));
+    let [left, right] =
+        [left, right].map(|of| if has_scale && *of == SqlType::InferredInteger { &SqlType::BigInt } else { of });
     let common = left.common(right)?;
     if common.is_text() {
         return (operator == Arithmetic::Add).then(|| SqlType::String.computed_from([&common]));

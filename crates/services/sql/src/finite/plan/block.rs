@@ -27,17 +27,24 @@ impl FinitePlanner<'_> {
         let Projector { outputs, plain_names, .. } = projector;
         let columns = result_columns(&outputs);
         let order = ResultOrder::bind(select, &outputs, &plain_names, &mut binder)?;
-        let values = [order.keys.clone(), outputs].concat();
+        let mut dated = Vec::from_iter(outputs.iter().map(|it| binder.dated(&it.value, select.distinct.is_some())));
+        let mut values = [order.keys.clone(), outputs].concat();
         let mut condition = |term: &Option<Term>| term.as_ref().map(|term| binder.condition(term)).transpose();
         let filter = condition(&select.filter)?.map_or(Vec::new(), |filter| filter.tests());
-        let having = condition(&select.having)?;
+        let mut having = condition(&select.having)?;
         filter.iter().chain(&having).chain(values.iter().map(|it| &it.value)).try_for_each(check_own_aggregates)?;
         let has_aggregates = values.iter().any(|it| it.value.find(&Expression::is_aggregate).is_some());
         let is_grouped = has_aggregates || having.is_some() || !select.group_by.is_empty();
         let grouping = is_grouped.then(|| self.grouping(select, &scope, &mut binder)).transpose()?;
         filter.iter().chain(grouping.iter().flat_map(|grouping| &grouping.keys)).try_for_each(check_single_row)?;
+        if let Some(grouping) = &grouping {
+            let mut all =
+                values.iter_mut().map(|it| &mut it.value).chain(&mut having).chain(dated.iter_mut().flatten());
+            all.try_for_each(|value| binder.group_days(&grouping.keys, value))?;
+            dated.iter_mut().for_each(|it| drop(it.take_if(|it| grouping.clone().rewrite(&mut it.clone()).is_err())));
+        }
         let (rollup, span) = (select.rollup.clone(), select.span);
-        Ok(BoundBlock { columns, plain_names, from, filter, grouping, rollup, having, values, order, span })
+        Ok(BoundBlock { columns, plain_names, from, filter, grouping, rollup, having, values, dated, order, span })
     }
 
     /// The alias of an output hides a column of the outer query.
@@ -75,6 +82,7 @@ impl FinitePlanner<'_> {
             from: FromClause { first: RowOperator::Topology(plan.into(), inner.into()), joins: Vec::new() },
             columns,
             plain_names: names,
+            dated: Vec::new(),
             filter: Vec::new(),
             grouping: None,
             rollup: 0..0,

@@ -22,6 +22,8 @@ pub(super) struct BoundBlock {
     pub(super) having: Option<Expression>,
     /// The keys of the order, and then the outputs.
     pub(super) values: Vec<OutputColumn>,
+    /// For each output, the dated interval that a query around this one gets instead.
+    pub(super) dated: Vec<Option<Expression>>,
     pub(super) order: ResultOrder,
     pub(super) span: Span,
 }
@@ -53,6 +55,18 @@ pub(super) struct WaitingSubquery {
 }
 
 impl BoundBlock {
+    /// Returns the query with the outputs that a query around it needs.
+    pub(super) fn with_dated_intervals(mut self) -> BoundBlock {
+        let outputs = self.values[self.order.keys.len()..].iter_mut().zip(&mut self.columns);
+        for ((output, column), dated) in outputs.zip(std::mem::take(&mut self.dated)) {
+            if let Some(dated) = dated {
+                column.of = dated.of.clone();
+                output.value = dated;
+            }
+        }
+        self
+    }
+
     pub(super) fn expressions_mut(&mut self) -> impl Iterator<Item = &mut Expression> {
         let keys = self.grouping.iter_mut().flat_map(|grouping| &mut grouping.keys);
         let values = self.values.iter_mut().map(|output| &mut output.value);

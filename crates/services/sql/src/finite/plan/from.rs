@@ -95,7 +95,7 @@ impl FinitePlanner<'_> {
         let explained = |error: SqlError| if is_within_subquery { error.in_subquery() } else { error };
         Ok(FromInput::Rows(match &source.rows {
             SourceRows::One => RowOperator::One,
-            SourceRows::Query(select) => of_query(self.query(select).map_err(explained)?, source, scope)?,
+            SourceRows::Query(select) => of_query(self.source_query(select).map_err(explained)?, source, scope)?,
             SourceRows::Combined(first, others) => {
                 of_query(self.combined(first, others).map_err(explained)?, source, scope)?
             }
@@ -167,7 +167,7 @@ fn of_query(query: FiniteQuery, source: &SourceName, scope: &mut ColumnScope) ->
     for (ResultColumn { name: unique, of }, plain) in query.columns.iter().zip(&query.plain_names) {
         let is_shared = query.plain_names.iter().filter(|other| *other == plain).count() > 1;
         let name = if is_shared { unique } else { plain }.clone();
-        let value = scope.next_position(of.clone());
+        let value = scope.next_position(of.clone()).undated();
         scope.columns.push(ScopeColumn { source: own, name, value, is_listed: true });
     }
     Ok(query.rows)

@@ -10,7 +10,7 @@ use crate::finite::rewrite::rewritten;
 use crate::plan::QueryPlan;
 use crate::settings::{NULLS, QuerySettings};
 use crate::syntax::tree::{Identifier, Select, SetOperator};
-use crate::types::{NamedTypes, TimeRules};
+use crate::types::{NamedTypes, SqlType, TimeRules};
 use ottla_connector::Value;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -165,7 +165,15 @@ impl<'a> FinitePlanner<'a> {
     }
 
     pub(super) fn query(&self, select: &Select) -> Checked<FiniteQuery> {
-        let block = self.bound(select, None)?;
+        self.query_of(self.bound(select, None)?)
+    }
+
+    /// Plans a query that is a source of another one.
+    pub(super) fn source_query(&self, select: &Select) -> Checked<FiniteQuery> {
+        self.query_of(self.bound(select, None)?.with_dated_intervals())
+    }
+
+    fn query_of(&self, block: BoundBlock) -> Checked<FiniteQuery> {
         Ok(FiniteQuery {
             columns: block.columns.clone(),
             plain_names: block.plain_names.clone(),
@@ -180,8 +188,9 @@ impl<'a> FinitePlanner<'a> {
         }
         let visible = self.named.borrow().len();
         let planned = select.with.iter().try_for_each(|named| {
-            let query =
-                self.query(&named.select).map_err(|error| if outer.is_some() { error.in_subquery() } else { error })?;
+            let query = self
+                .source_query(&named.select)
+                .map_err(|error| if outer.is_some() { error.in_subquery() } else { error })?;
             self.named.borrow_mut().push((named.name.name(), query.into()));
             Ok(())
         });
@@ -202,11 +211,18 @@ impl<'a> FinitePlanner<'a> {
 
     /// Plans `UNION` and its relatives. The columns have the names of the first query, and types that hold those of all.
     pub(super) fn combined(&self, first: &Select, others: &[(SetOperator, Select)]) -> Checked<FiniteQuery> {
-        let first_query = self.query(first)?;
+        // The other operators would tell equal intervals apart by their days.
+        let keeps_days = others.iter().all(|(operator, _)| *operator == SetOperator::UnionAll);
+        let planned = |select| if keeps_days { self.source_query(select) } else { self.query(select) };
+        let output = |query: &FiniteQuery, at: usize| {
+            Expression::leaf(Operator::Column(at), query.columns[at].of.clone(), first.span)
+        };
+        let first_query = planned(first)?;
         let (mut columns, plain_names) = (first_query.columns.clone(), first_query.plain_names.clone());
+        columns.iter_mut().zip(0..).for_each(|(column, at)| column.of = output(&first_query, at).undated().of);
         let mut parts = vec![(SetOperator::UnionAll, first_query)];
         for (operator, select) in others {
-            let query = self.query(select)?;
+            let query = planned(select)?;
             if query.columns.len() != columns.len() {
                 return Err(select.span.error(format!(
                     "this query has {} columns, and the first has {}",
@@ -214,7 +230,8 @@ impl<'a> FinitePlanner<'a> {
                     columns.len()
                 )));
             }
-            for (ResultColumn { name, of }, other) in columns.iter_mut().zip(&query.columns) {
+            for (ResultColumn { name, of }, at) in columns.iter_mut().zip(0..) {
+                let other = output(&query, at).undated();
                 let misfit = || select.span.error(format!("the column {name} is {} here, and {of} before", other.of));
                 // `UNION` passes the rows of both sides on, so each keeps its microseconds.
                 let is_union = matches!(operator, SetOperator::Union | SetOperator::UnionAll);
@@ -223,18 +240,19 @@ impl<'a> FinitePlanner<'a> {
             }
             parts.push((*operator, query));
         }
-        let widened = |(operator, query): (SetOperator, FiniteQuery)| {
-            let own = query
-                .columns
-                .iter()
-                .enumerate()
-                .map(|(at, it)| Expression::leaf(Operator::Column(at), it.of.clone(), first.span));
-            (operator, query.rows.with_values(own.zip(&columns).map(|(value, column)| value.cast_to(&column.of))))
+        let is_dated =
+            Vec::from_iter((0..columns.len()).map(|at| parts.iter().any(|(_, it)| output(it, at).is_dated())));
+        let widened = |query: &FiniteQuery, at: usize| {
+            let (value, of) = (output(query, at), &columns[at].of);
+            if is_dated[at] { value.dated_as(of) } else { value.cast_to(of) }
         };
-        let rows = RowOperator::Combine(
-            parts.into_iter().map(widened).collect(),
-            columns.iter().map(|it| it.of.clone()).collect(),
-        );
+        let types: Arc<[SqlType]> = (0..columns.len()).map(|at| widened(&parts[0].1, at).of).collect();
+        let parts = Vec::from_iter(parts.into_iter().map(|(operator, query)| {
+            let values = Vec::from_iter((0..columns.len()).map(|at| widened(&query, at)));
+            (operator, query.rows.with_values(values.into_iter()))
+        }));
+        columns.iter_mut().zip(types.iter()).for_each(|(column, of)| column.of = of.clone());
+        let rows = RowOperator::Combine(parts, types);
         Ok(FiniteQuery { columns, plain_names, rows })
     }
 }

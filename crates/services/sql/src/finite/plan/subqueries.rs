@@ -36,6 +36,9 @@ impl SubqueryPlanner for FinitePlanner<'_> {
             return Err(span.error(format!("the statement needs more than {SUBQUERIES_MAX} subqueries; write a join")));
         }
         let mut block = self.bound(select, Some(outer))?;
+        if usage == SubqueryUse::Scalar {
+            block = block.with_dated_intervals();
+        }
         let types: Vec<SqlType> = block.columns.iter().map(|column| column.of.clone()).collect();
         let of = match (&usage, &types[..]) {
             (SubqueryUse::Any(_), _) if types.len() != wanted.len() => {
@@ -47,13 +50,13 @@ impl SubqueryPlanner for FinitePlanner<'_> {
         };
         let is_correlated = block.expressions_mut().any(|expression| uses_outer(expression));
         if is_correlated && block.grouping.as_ref().is_some_and(|grouping| grouping.keys.is_empty()) {
-            return self.of_aggregates(block, &usage, wanted);
+            return self.of_aggregates(block, &usage, wanted).map(Expression::undated);
         }
         let outputs = block.values[block.order.keys.len()..].iter().map(|output| output.value.as_column(0));
         let pairs =
             wanted.into_iter().zip(outputs).map(|(value, member)| value.compared_with(member, self.definer.times()));
         let pairs = pairs.collect::<Checked<_>>()?;
-        self.lookup(block, usage, pairs, of)
+        self.lookup(block, usage, pairs, of).map(Expression::undated)
     }
 }
 

@@ -24,9 +24,9 @@ pub(crate) struct ViewDefinition {
     pub(crate) computation: i64,
     /// Where the computation begins in each topic.
     pub(crate) origins: BTreeMap<String, SourceOrigin>,
-    /// Whether a text view has [`TimeRules::Cut`] instead of [`TimeRules::Coarse`], or any other view has [`TimeRules::Exact`].
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_exact_times: bool,
+    /// Whether a text view has [`TimeRules::Cut`] instead of [`TimeRules::Coarse`].
+    #[serde(rename = "has_exact_times", default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_cut_times: bool,
     /// None for a text view.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) plan: Option<PackedPlan>,
@@ -98,10 +98,11 @@ impl SourceOrigin {
 
 impl ViewDefinition {
     pub(crate) fn times(&self) -> TimeRules {
-        match (self.has_exact_times, &self.plan) {
-            (false, _) => TimeRules::Coarse,
-            (true, None) => TimeRules::Cut,
-            (true, Some(_)) => TimeRules::Exact,
+        match &self.plan {
+            // A plan that cannot be read is only ever replaced.
+            Some(packed) => packed.unpack().map(|plan| plan.times).unwrap_or_default(),
+            None if self.has_cut_times => TimeRules::Cut,
+            None => TimeRules::Coarse,
         }
     }
 

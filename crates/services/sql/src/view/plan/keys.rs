@@ -3,6 +3,7 @@
 use crate::expression::{Expression, Operator};
 use crate::finite::HashJoin;
 use crate::syntax::tree::JoinKind;
+use crate::types::SqlType;
 use std::collections::BTreeSet;
 
 /// The most keys that are followed through a plan. The shortest ones stay.
@@ -16,8 +17,9 @@ pub(super) struct UniqueKeys(pub(super) Vec<KeyColumns>);
 
 /// Returns the column that is equal in two rows only if the expression is.
 pub(super) fn column_of(key: &Expression) -> Option<usize> {
-    let is_exact =
-        |from: &Expression| from.of.digits().is_some() && key.of.digits().is_some() && from.of.widens_to(&key.of);
+    let is_exact = |from: &Expression| {
+        [from, key].iter().all(|it| it.of.is_number() && it.of != SqlType::Double) && from.of.widens_to(&key.of)
+    };
     match (&key.operator, &key.operands[..]) {
         (Operator::Cast, [inner]) if is_exact(inner) || inner.of.is_text() && key.of.is_text() => column_of(inner),
         _ => key.column(),

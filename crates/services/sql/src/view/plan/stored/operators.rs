@@ -21,7 +21,7 @@ pub(crate) struct StoredPlan {
     pub(crate) columns: Vec<ResultColumn>,
     /// The unique keys of the result, the shortest first. An empty one says that it has at most one row.
     pub(crate) keys: Vec<BTreeSet<usize>>,
-    pub(in crate::view::plan) times: TimeRules,
+    pub(crate) times: TimeRules,
     /// Each stands behind its inputs. Its position is the prefix of its state.
     pub(in crate::view::plan) nodes: Vec<PlanNode>,
     /// The position of the operator whose rows are the result.
