@@ -28,6 +28,8 @@ pub(crate) struct NameUses {
     pub(crate) integer_uses: usize,
     /// How often it computes a decimal from such a number. A `DOUBLE` may round that result.
     pub(crate) decimal_uses: usize,
+    /// Whether it divides an inferred integer of a view by another integer. A fraction in any record changes each such quotient.
+    pub(crate) divides_inferred: bool,
     /// The spans of the texts that it reads from fields without a cast. Each has whether its samples were of several kinds.
     pub(crate) texts: BTreeMap<[usize; 2], bool>,
 }
@@ -65,6 +67,7 @@ impl Binder<'_> {
         if matches!(quotient.of, SqlType::Integer | SqlType::BigInt) {
             self.note_integers(quotient);
         }
+        self.note(|uses| uses.divides_inferred |= quotient.of == SqlType::InferredInteger);
     }
 
     pub(super) fn note_call(&self, function: &str, arguments: &[Expression]) {

@@ -75,7 +75,9 @@ fn resolve(signature: &str, arguments: &[SqlType]) -> Option<Resolution> {
 
 fn has_same_values(one: &SqlType, other: &SqlType) -> bool {
     let has_months = |of: &SqlType| of.contains(|part| *part == SqlType::CalendarInterval);
-    one.declarable() == other.declarable() && has_months(one) == has_months(other)
+    one.declarable() == other.declarable()
+        && one.contains(SqlType::has_any_scale) == other.contains(SqlType::has_any_scale)
+        && has_months(one) == has_months(other)
 }
 
 /// Splits at the commas outside of angle brackets.

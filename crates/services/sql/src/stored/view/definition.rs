@@ -24,9 +24,9 @@ pub(crate) struct ViewDefinition {
     pub(crate) computation: i64,
     /// Where the computation begins in each topic.
     pub(crate) origins: BTreeMap<String, SourceOrigin>,
-    /// Whether the computation has [`TimeRules::Exact`].
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_exact_times: bool,
+    /// Whether a text view has [`TimeRules::Cut`] instead of [`TimeRules::Coarse`].
+    #[serde(rename = "has_exact_times", default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_cut_times: bool,
     /// None for a text view.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) plan: Option<PackedPlan>,
@@ -98,7 +98,12 @@ impl SourceOrigin {
 
 impl ViewDefinition {
     pub(crate) fn times(&self) -> TimeRules {
-        if self.has_exact_times { TimeRules::Exact } else { TimeRules::Coarse }
+        match &self.plan {
+            // A plan that cannot be read is only ever replaced.
+            Some(packed) => packed.unpack().map(|plan| plan.times).unwrap_or_default(),
+            None if self.has_cut_times => TimeRules::Cut,
+            None => TimeRules::Coarse,
+        }
     }
 
     /// Returns each of its sources once.
