@@ -5,8 +5,26 @@ from collections.abc import Callable
 
 from .. import processes
 from ..tally import Tally
-from . import (captured, chains, database_views, distinct, errors, failover, judge, kills, order, ordinary, partners, query_files, slow_views, state,
-               stored, topics, tpc, views)
+from . import (
+    captured,
+    chains,
+    database_views,
+    distinct,
+    errors,
+    failover,
+    judge,
+    kills,
+    order,
+    ordinary,
+    partners,
+    query_files,
+    slow_views,
+    state,
+    stored,
+    topics,
+    tpc,
+    views,
+)
 
 Checks = dict[str, Callable[[], None]]
 

@@ -4,7 +4,6 @@ use ottla_host::{Backoff, Host, Monotonic};
 use ottla_log::verify::SegmentDamage;
 use ottla_metadata::condition::DamagedSegment;
 use ottla_replica::Partition;
-use ottla_wire::ids::Offset;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::path::PathBuf;

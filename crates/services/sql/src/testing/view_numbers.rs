@@ -121,7 +121,9 @@ fn temporary_print() {
     for times in [crate::types::TimeRules::Exact, crate::types::TimeRules::Cut] {
         let mut bench = TestBench::default();
         bench.run_all("CREATE STREAM a (at TIMESTAMP, clock TIME) WITH (FORMAT='JSON')");
-        let all = crate::syntax::parse("CREATE MATERIALIZED VIEW v AS SELECT clock, MAX(at) AS at FROM a GROUP BY clock").unwrap();
+        let all =
+            crate::syntax::parse("CREATE MATERIALIZED VIEW v AS SELECT clock, MAX(at) AS at FROM a GROUP BY clock")
+                .unwrap();
         let crate::syntax::tree::StatementTree::Create(create) = &all[0].tree else { panic!() };
         let definition = crate::define::Definer { times, ..bench.definer() }.create(&all[0], create).unwrap();
         bench.define(definition).unwrap();
