@@ -1,4 +1,7 @@
-//! Reads the batches of a partition for one fetch. It reads only their headers, unless it is asked for records.
+//! Reads the batches of a partition for one fetch.
+//!
+//! It verifies the checksum of each batch that it returns. A share consumer rejects the records of a damaged batch, so the group
+//! would lose them even if the repair restores the batch. The records stay available until then.
 
 use crate::partitions::reads::{LocalRead, LocalRecords, try_read};
 use crate::partitions::region::Piece;
@@ -253,6 +256,13 @@ impl<'a> Reader<'a> {
         Some(Batch { facts, position, transaction })
     }
 
+    fn verify(&mut self, batch: &Batch) -> Option<()> {
+        let at = self.fill(batch.position, batch.facts.bytes as u64, 0)?;
+        let bytes = &self.block[at..at + batch.facts.bytes];
+        let verified = StoredHeader::read(bytes).and_then(|header| header.verify(bytes));
+        verified.map_err(|error| self.fail(batch.position, &error)).ok()
+    }
+
     /// The transactions below the last stable offset were complete and indexed when the slice was read.
     fn is_aborted(&mut self, producer: ProducerId, offset: Offset) -> Option<bool> {
         if let (None, Some(Window::Local(slice))) = (&self.aborted, &self.window) {
@@ -293,11 +303,12 @@ impl Source for Reader<'_> {
             let near = self.position_before(offset);
             let batch = near.or_else(|| self.open(offset)).and_then(|position| self.read_batch(position, offset));
             self.batch = batch;
-            let facts = &self.batch.as_ref()?.facts;
-            // The index leads to the right batch, so the loop goes on only within a slice.
-            if facts.offsets.end > offset || near.is_none() {
-                return Some(facts.clone()).filter(|facts| facts.offsets.end > offset);
+            if let Some(batch) = self.batch.take_if(|batch| batch.facts.offsets.end > offset) {
+                self.verify(&batch)?;
+                return Some(self.batch.insert(batch).facts.clone());
             }
+            // The index leads to the right batch, so the loop goes on only within a slice.
+            self.batch.as_ref().and(near)?;
         }
     }
 

@@ -35,8 +35,8 @@ impl Log {
             return Ok(());
         }
         let BatchEpochs { mut epochs, is_sound, misfits } = self.read_batch_epochs()?;
-        // A single batch with a higher epoch at the end is more likely damaged than the file.
-        if !is_sound || (misfits == 1 && epochs.latest().map(|latest| latest.epoch) > self.view.latest_epoch()) {
+        // If a single batch contradicts the file, its header may be the damaged one.
+        if !is_sound || misfits == 1 {
             return Ok(());
         }
         tracing::warn!(partition = %self.view.name(), "leader epochs do not match the batches, and are taken from them");

@@ -19,7 +19,7 @@ use crate::segment::scan::{REPLAY, Scan, Stop};
 use crate::segment::{Segment, Tip};
 use ottla_host::cold;
 use ottla_host::disk::read_exact_at;
-use ottla_wire::batch::StoredHeader;
+use ottla_wire::batch::{HEADER_SIZE, StoredHeader};
 use ottla_wire::ids::Offset;
 use std::io;
 use std::sync::Arc;
@@ -108,10 +108,7 @@ impl View {
         // A marker is readable before its entry is written, so the tips cover all stored entries.
         let stored = own.stored_aborted(self.home())?;
         let mut replay = AbortReplay::new(own.base(), &aborted::parse(&stored));
-        let (first, snapshot) = self.newest_snapshot(segments)?;
-        if let Some(producers) = snapshot {
-            replay.resume(segments[first].base(), &producers);
-        }
+        let first = self.resume_aborts(&mut replay, segments)?;
         let parts: Vec<_> = segments[first..].iter().map(|segment| (segment, segment.tip())).collect();
         let mut end = own.base();
         for (segment, tip) in &parts {
@@ -123,6 +120,34 @@ impl View {
             parts.iter().try_for_each(|(segment, tip)| self.verify_checksums(segment, *tip))?;
         }
         Ok(own.accept_aborted(entries, end, is_file_right))
+    }
+
+    /// Gives the replay the newest producer snapshot, and returns the index of the first segment that it has to pass.
+    fn resume_aborts(&self, replay: &mut AbortReplay, segments: &[Arc<Segment>]) -> io::Result<usize> {
+        let (mut first_segment, Some(producers)) = self.newest_snapshot(segments)? else { return Ok(0) };
+        replay.resume(segments[first_segment].base());
+        for (id, first) in producers.iter().filter_map(|(id, producer)| Some((id, producer.open_transaction?))) {
+            let holder = segments.iter().rposition(|segment| segment.base() <= first);
+            if holder.map_or(Ok(self.has_remote_records()), |at| self.has_batch(&segments[at], first))? {
+                replay.add_open(id, first);
+            } else {
+                replay.add_cleaned(id, first);
+                first_segment = first_segment.min(holder.unwrap_or(0));
+            }
+        }
+        Ok(first_segment)
+    }
+
+    /// Returns false only if the segment shows a gap at `offset`.
+    fn has_batch(&self, segment: &Segment, offset: i64) -> io::Result<bool> {
+        let position = match segment.position_of(self.home(), offset)? {
+            Found::At(position) => position,
+            Found::Behind => return Ok(false),
+            Found::Damaged(_) => return Ok(true),
+        };
+        let file = segment.log_file(self.home())?;
+        let mut scan = Scan::new(&*file, position, segment.size(), [0; HEADER_SIZE]);
+        Ok(scan.next()?.is_none_or(|(_, header)| header.offset().0 <= offset))
     }
 
     /// Replays a segment from the byte `position` to `tip`, and returns the offset there.

@@ -3,7 +3,7 @@
 //! An entry stays if it gives readers the same result as the batches do. It may begin earlier than its first batch, which
 //! compaction or retention may have removed. It may also name a lower last stable offset, which only prolongs a search.
 
-use crate::producers::{Facts, Producers};
+use crate::producers::Facts;
 use crate::segment::aborted::AbortedTransaction;
 use ottla_wire::ids::{Offset, ProducerId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,19 +39,28 @@ impl AbortReplay {
         AbortReplay { base, stored, spans: BTreeMap::new(), earliest: 0, open: BTreeSet::new(), entries: Vec::new() }
     }
 
-    /// Takes the producer snapshot at the offset where the replay begins.
-    pub(super) fn resume(&mut self, offset: i64, producers: &Producers) {
+    /// Takes the offset of a producer snapshot. Earlier batches count only for the transactions that are open there.
+    pub(super) fn resume(&mut self, offset: i64) {
         self.earliest = offset;
-        for (id, producer) in producers.iter() {
-            if let Some(first) = producer.open_transaction {
-                self.spans.insert(id, TransactionSpan { earliest: first, first: Some(first) });
-                self.open.insert(first);
-            }
-        }
+    }
+
+    /// Takes a transaction that is open in the snapshot, and whose first batch is in the log.
+    pub(super) fn add_open(&mut self, producer: i64, first: i64) {
+        self.spans.insert(producer, TransactionSpan { earliest: first, first: Some(first) });
+        self.open.insert(first);
+    }
+
+    /// Takes a transaction that is open in the snapshot, but has lost its first batch. Compaction may also have removed its other
+    /// batches, its entry and its marker. So it is open only if the replay passes a batch from `first` on.
+    pub(super) fn add_cleaned(&mut self, producer: i64, first: i64) {
+        self.spans.insert(producer, TransactionSpan { earliest: first, first: None });
     }
 
     /// Takes the transactional batch or the marker at `offset`.
     pub(super) fn pass_batch(&mut self, facts: &Facts, offset: i64) {
+        if offset < self.spans.get(&facts.producer_id).map_or(self.earliest, |span| span.earliest) {
+            return;
+        }
         if let Some(marker) = facts.marker {
             let span = self.close(facts.producer_id, offset);
             if marker.aborted && offset >= self.base {

@@ -4,6 +4,7 @@ use super::SECOND;
 use super::planned::reassign;
 use super::separate::Cluster;
 use ottla_client::Connection;
+use ottla_host::disk::{Open, write_all_at};
 use ottla_messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -167,6 +168,24 @@ fn lag_is_unknown_while_the_count_of_finished_records_is_at_its_maximum() {
             store(&cluster, topic, start, count).await;
             assert_eq!(offset(&cluster).await, (start, lag));
         }
+    });
+}
+
+#[test]
+fn damaged_record_stays_available_until_its_batch_is_intact() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = start(sim).await;
+        alter(&cluster, 0).await;
+        let topic = produce(&cluster).await;
+        let log =
+            cluster.broker(3).host().disk.open("/data/t-1/00000000000000000000.log".as_ref(), Open::Write).unwrap();
+        let flip = || write_all_at(&*log, &[!log.read_new(1, 63).unwrap()[0]], 63).unwrap();
+        let connection = cluster.connect(3).await;
+
+        flip();
+        assert_eq!(fetch(&cluster, &connection, topic, 0).await + fetch(&cluster, &connection, topic, 1).await, 0);
+        flip();
+        assert_eq!(fetch(&cluster, &connection, topic, 2).await, 1);
     });
 }
 

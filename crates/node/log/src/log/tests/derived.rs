@@ -181,6 +181,17 @@ fn transaction_stays_aborted_when_an_operator_gives_up_its_marker() {
 }
 
 #[test]
+fn one_damaged_epoch_in_a_header_leaves_the_leader_epochs_alone() {
+    let world = World::new(small());
+    let mut log = world.create();
+    fill(&mut log, 4);
+    world.close(log);
+    // The last byte of the first batch's epoch.
+    flip(&world, "00000000000000000000.log", 8 * 15);
+    assert_eq!(world.open().view().epoch_of(Offset(0)), Some(LeaderEpoch(1)));
+}
+
+#[test]
 fn wrong_digit_in_the_leader_epochs_is_corrected_at_the_start() {
     for wrong in ["0\n1\n3 0\n", "0\n1\n0 0\n", "0\n2\n1 0\n5 20\n"] {
         let world = World::new(small());

@@ -257,6 +257,11 @@ impl Run {
         let found = committed(self.log(), 300);
         let view = self.log().view();
         let stable = view.stable(view.end()).0;
+        let segments = view.segments();
+        for (at, segment) in segments.iter().enumerate() {
+            view.prove_aborted(&segments[..=at]).unwrap();
+            assert!(!segment.has_rebuilt_aborted(), "the intact transaction index of segment {}", segment.base());
+        }
         for (offset, record) in &found {
             assert_eq!(self.all.get(offset), Some(record), "at {offset}: as it was written, and committed");
         }
@@ -318,6 +323,23 @@ proptest! {
         for step in &steps {
             run.step(step);
         }
+    }
+}
+
+#[test]
+fn snapshot_with_a_compacted_transaction_does_not_overrule_the_index() {
+    let append = |producer, key| Step::Append { producer, codec: 0, records: vec![(key, true)] };
+    let abort = |producer| Step::End { producer, aborts: true };
+    // The first segment stays too full to be merged, so the snapshot with the open transaction stays too.
+    let filling = Vec::from_iter((20..60).map(|key| append(None, key)));
+    let spanning =
+        [append(Some(3), 1), Step::Roll, abort(3), append(Some(4), 2), abort(4), append(Some(3), 3), abort(3)];
+    let pass = |key| [append(None, key), Step::Roll, Step::Compact { keys: 200, later: 1100 }, Step::Reopen];
+    let mut run = Run::new(1, false);
+    for step in
+        filling.iter().chain(&spanning).chain(&filling).chain((4..8).map(pass).collect::<Vec<_>>().concat().iter())
+    {
+        run.step(step);
     }
 }
 
