@@ -6,7 +6,7 @@ use crate::output::{self, json};
 use crate::survey::{Surveyor, finding_as_json, next_command, paragraph, printable};
 use ottla_health::facts::Facts;
 use ottla_health::findings::{self, Finding, Kind, Severity};
-use ottla_health::jobs::{self, Job};
+use ottla_health::jobs::{self, Job, JobKind};
 use ottla_health::survey::StatusTopics;
 use ottla_health::words::{counted, span_ms};
 use serde_json::{Value, json};
@@ -94,7 +94,8 @@ fn print_jobs(facts: &Facts, jobs: &[Job]) {
     let row = |job: &Job| {
         let since = job.worst().and_then(|trouble| trouble.since);
         let since = since.map_or("-".to_owned(), |at| span_ms(facts.at.0.saturating_sub(at.0)) + " ago");
-        [job.kind.name().to_owned(), printable(&job.name), job.state().name().to_owned(), since]
+        let name = if job.kind == JobKind::Connector { facts.query_title(&job.name) } else { &job.name };
+        [job.kind.name().to_owned(), printable(name), job.state().name().to_owned(), since]
     };
     if !jobs.is_empty() {
         output::line("");

@@ -9,7 +9,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 const UNORDERED: &str = "a TRUNCATE and a change in another partition have the same timestamp, so their order is unknown. \
-                         Empty the topic, take a new snapshot of the table, and REFRESH each view WITH (ACCEPT_LOSS=true)";
+                         If a REFRESH does not help, empty the topic, take a new snapshot of the table, and REFRESH each view WITH (ACCEPT_LOSS=true)";
 
 /// A change of the primary key is a delete and a put. Both have the same `link`, which is their position in the database's log.
 pub(crate) enum TableChange {
@@ -80,6 +80,11 @@ impl TableHistory {
     ) -> Result<Computed<()>, R::Error> {
         match (self.truncate.map_or(Ordering::Greater, |truncate| position.after(truncate)), change) {
             (Ordering::Less, _) => {}
+            // A delete has the same effect on either side of a `TRUNCATE`. Its tombstone has no position in the log.
+            (Ordering::Equal | Ordering::Greater, TableChange::Delete { key, link }) => {
+                link.map_or(Ok(()), |link| hand_over(&key, link, rows))?;
+                rows.set(key, position, None)?;
+            }
             (Ordering::Equal, _) => return Ok(Err(bad(UNORDERED))),
             (Ordering::Greater, TableChange::Truncate) => {
                 if rows.has_any(&|row| position.after(row).is_eq())? {
@@ -89,13 +94,15 @@ impl TableHistory {
                 self.truncate = Some(position);
                 self.has_changed = true;
             }
-            (Ordering::Greater, TableChange::Delete { key, link }) => {
-                link.map_or(Ok(()), |link| hand_over(&key, link, rows))?;
-                rows.set(key, position, None)?;
-            }
             (Ordering::Greater, TableChange::Put { key, mut fields, link }) => {
                 let former = match link {
-                    Some(link) => take_over(&key, link, rows)?,
+                    Some(link) => {
+                        fields
+                            .iter_mut()
+                            .filter(|it| is_unchanged(it))
+                            .for_each(|it| UnknownValue::await_link(it, &link));
+                        take_over(&key, link, rows)?
+                    }
                     None if fields.iter().any(is_unchanged) => rows.get(&key)?.map(|(_, former)| former),
                     None => None,
                 };
@@ -137,7 +144,11 @@ fn hand_over<R: CapturedRows>(old_key: &[Value], link: Value, rows: &mut R) -> R
         return rows.swap_note(departure(link), Some(former)).map(drop);
     };
     let Some((position, mut fields)) = rows.get(&new_key)? else { return Ok(()) };
-    fill(&mut fields, former);
+    // The row may have left the new key meanwhile, and another row may have taken that.
+    let awaits = |field: &Value| UnknownValue::of(field).is_some_and(|unknown| unknown.link == Some(&link));
+    let awaited =
+        fields.iter().zip(former).map(|(own, former)| if awaits(own) { former } else { own.clone() }).collect();
+    fill(&mut fields, awaited);
     rows.set(new_key, position, Some(fields))
 }
 

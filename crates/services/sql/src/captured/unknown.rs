@@ -12,6 +12,8 @@ pub(crate) struct UnknownValue<'a> {
     pub(crate) reason: &'a str,
     /// Whether the row is older than the column. Otherwise an update has left a large value unchanged.
     pub(crate) is_older: bool,
+    /// The link of the changed key whose old row has the value.
+    pub(super) link: Option<&'a Value>,
 }
 
 /// The tests of `WHERE` for a row whose only value is `after`.
@@ -31,14 +33,14 @@ impl UnknownValue<'_> {
         let reason = format!(
             "an update has left the large value in {column} unchanged, and the earlier row is unknown; take a new snapshot of the table"
         );
-        UnknownValue { reason: &reason, is_older: false }.value()
+        UnknownValue { reason: &reason, is_older: false, link: None }.value()
     }
 
     pub(super) fn older(column: &str) -> Value {
         let reason = format!(
             "its last change is older than the column {column}, which may have been renamed or filled; take a new snapshot of the table"
         );
-        UnknownValue { reason: &reason, is_older: true }.value()
+        UnknownValue { reason: &reason, is_older: true, link: None }.value()
     }
 
     fn value(&self) -> Value {
@@ -46,10 +48,18 @@ impl UnknownValue<'_> {
         Value::Struct(vec![Value::Bytes(PLACEHOLDER.to_vec()), reason, Value::Boolean(self.is_older)])
     }
 
+    pub(super) fn await_link(unknown: &mut Value, link: &Value) {
+        if let Value::Struct(parts) = unknown {
+            parts.push(link.clone());
+        }
+    }
+
     pub(crate) fn of(value: &Value) -> Option<UnknownValue<'_>> {
         let Value::Struct(parts) = value else { return None };
-        let [Value::Bytes(mark), Value::String(reason), Value::Boolean(is_older)] = &parts[..] else { return None };
-        (mark == PLACEHOLDER).then_some(UnknownValue { reason, is_older: *is_older })
+        let [Value::Bytes(mark), Value::String(reason), Value::Boolean(is_older), link @ ..] = &parts[..] else {
+            return None;
+        };
+        (mark == PLACEHOLDER).then_some(UnknownValue { reason, is_older: *is_older, link: link.first() })
     }
 
     /// Returns why a row whose only value is `after` cannot be passed on.

@@ -7,7 +7,7 @@ use crate::catalog::{Partitioner, Relation, RelationOptions, check_relation, dec
 use crate::error::{Checked, SqlError};
 use crate::expression::BindingRules;
 use crate::finite::QuerySources;
-use crate::formats::{RecordFormat, SchemaStore};
+use crate::formats::{RecordFormat, SchemaStore, add_logical_times};
 use crate::plan::{GapRule, Purpose, QueryPlan, check_running, plan_by};
 use crate::settings::{HISTORY, JOIN_WAIT, QuerySettings, SUM_TYPE};
 use crate::stored::{NEWEST_VERSION, QueryChains, SourceOrigin, StoredQuery, TableHistories, connector_prefix};
@@ -96,7 +96,8 @@ impl Definition {
 impl Definer<'_> {
     /// Returns the stream or table of a name. A declaration hides a topic of the same name.
     pub(crate) fn source(&self, name: &Identifier, purpose: Purpose) -> Checked<Relation> {
-        let Some(mut relation) = self.catalog.find(name)?.and_then(|entry| entry.relation.clone()) else {
+        let entry = self.catalog.find(name)?;
+        let Some(mut relation) = entry.and_then(|entry| entry.relation.clone()) else {
             return self.topics.undeclared(name, purpose)?.ok_or_else(|| self.catalog.unknown(name));
         };
         if purpose == Purpose::Stored && relation.is_view {
@@ -105,6 +106,7 @@ impl Definer<'_> {
         } else if self.has_narrow_sums {
             self.narrow(&mut relation, 0);
         }
+        self.mark_cut_times(&mut relation, entry.and_then(|entry| entry.query.as_ref()));
         let gone = || name.span.error(format!("the topic {} of {name} does not exist", relation.topic));
         let partitions = self.topics.shape(&relation.topic)?.ok_or_else(gone)?.partitions;
         let has_delayed_rows = purpose != Purpose::Stored && self.catalog.chains().delays(&relation.topic);
@@ -533,7 +535,12 @@ impl Relation {
     /// Registers a schema for each part that needs one, and checks that the schemas hold the columns.
     pub(crate) fn register_schemas(&mut self, schemas: &dyn SchemaStore) -> Checked<()> {
         for part in self.parts_without_schema() {
-            let id = schemas.register(&self.topic, part, self.part(part).definition()?)?;
+            let mut definition = self.part(part).definition()?;
+            // The readers of a stream or a table know its times by their logical types, as ksqlDB writes them.
+            if !self.is_view {
+                add_logical_times(&mut definition);
+            }
+            let id = schemas.register(&self.topic, part, definition)?;
             self.part_mut(part).encoding.schema_id = Some(id);
         }
         crate::topology::RecordWriter::new(self, schemas)?;

@@ -30,9 +30,19 @@ impl<'a> Definer<'a> {
         let earlier = Definer { times: old.map_or(TimeRules::Coarse, StoredQuery::times), ..self };
         match old {
             Some(old) if !old.admits_exact_times() || earlier.times == self.times => define(earlier),
-            // The rows of one stored key would get several keys with a fraction.
-            Some(old) if old.view.is_none() && has_times(&old.target.key) => define(earlier),
+            // The rows of one stored key would get several keys with a fraction, and a reader may expect whole ms.
+            Some(old) if old.view.is_none() && has_times(&old.target.key) || has_whole_ms(&old.target) => {
+                define(earlier)
+            }
             Some(_) | None => define(self).or_else(|error| define(earlier).map_err(|_| error)),
+        }
+    }
+
+    /// Marks the times of a result whose writer cuts them, so that each of those equals its original in a comparison.
+    pub(super) fn mark_cut_times(&self, relation: &mut Relation, writer: Option<&StoredQuery>) {
+        let cuts = |writer: &StoredQuery| writer.times() != TimeRules::Exact;
+        if self.times == TimeRules::Exact && has_whole_ms(relation) && writer.is_some_and(cuts) {
+            relation.map_types(SqlType::with_cut_ms);
         }
     }
 
@@ -80,9 +90,16 @@ impl<'a> Definer<'a> {
 }
 
 impl StoredQuery {
+    /// Returns whether the key of a view counts whole ms, although its times may have a fraction.
+    pub(super) fn key_may_lose_micros(&self) -> bool {
+        let PartLayout { encoding, columns } = &self.target.key;
+        !encoding.format.has_fractions()
+            && columns.iter().any(|(_, of)| of.contains(SqlType::is_fractional))
+            && self.sources.iter().any(has_open_times)
+    }
+
     /// Returns a warning if the result drops microseconds that its times may have.
     pub(crate) fn precision_warning(&self) -> Option<String> {
-        let is_whole = |of: &SqlType| matches!(of, SqlType::Timestamp | SqlType::Time);
         let plan = self.unfitted_plan().ok();
         let keys = plan.iter().flat_map(|it| &it.grouping).flat_map(|it| &it.keys);
         let is_rounded = |key: &Expression| key.site().is_some_and(|site| WHOLE_TIMES.contains(&site.function.name));
@@ -91,11 +108,13 @@ impl StoredQuery {
         // A schema with microseconds has ms only for a time that has no more.
         let values = self.target.value.columns.iter().filter(|_| !counts_micros(&self.target));
         let mut columns = values.map(|it| ("VALUE", it)).chain(keys.map(|(_, it)| ("KEY", it)));
-        let (part, (column, _)) = columns.find(|(_, (_, of))| of.contains(is_whole))?;
-        let is_open = |it: &PartLayout| has_times(it) && !it.encoding.format.has_named_types();
-        let is_finer = self.sources.iter().any(|it| counts_micros(it) || is_open(&it.value))
+        let (part, (column, _)) = columns.find(|(_, (_, of))| of.contains(SqlType::has_whole_ms))?;
+        let is_finer = self.sources.iter().any(|it| counts_micros(it) || has_open_times(it))
             || plan.is_some_and(|plan| plan.has_part(&|it| it.of.counts_micros() && it.constant().is_none()));
-        (is_finer && self.times() == TimeRules::Exact).then(|| {
+        // A query with earlier rules has ms in JSON too.
+        let is_of_format =
+            self.times() == TimeRules::Exact || self.view.is_some() && !self.target.key.encoding.format.has_fractions();
+        (is_finer && is_of_format).then(|| {
             format!("The column {column} is written in milliseconds, so it drops the microseconds of a time. {part}_FORMAT='JSON' keeps them.")
         })
     }
@@ -103,6 +122,18 @@ impl StoredQuery {
 
 fn has_times(layout: &PartLayout) -> bool {
     layout.columns.iter().any(|(_, of)| of.contains(SqlType::counts_ms))
+}
+
+/// Returns whether a source has times whose precision is unknown. Of the declared times, only those in Avro have a schema to show it.
+fn has_open_times(source: &Relation) -> bool {
+    let format = source.value.encoding.format;
+    let is_known = format == RecordFormat::Avro || format.has_named_types() && source.is_undeclared();
+    let is_open = |of: &SqlType| of.has_whole_ms() || of.is_fractional();
+    !is_known && source.value.columns.iter().any(|(_, of)| of.contains(is_open))
+}
+
+fn has_whole_ms(relation: &Relation) -> bool {
+    relation.columns().any(|(_, of)| of.contains(SqlType::has_whole_ms))
 }
 
 fn counts_micros(relation: &Relation) -> bool {
@@ -124,11 +155,10 @@ fn add_micros(own: &mut SqlType, registered: &SqlType) {
         (SqlType::Array(own), SqlType::Array(other)) | (SqlType::Map(_, own), SqlType::Map(_, other)) => {
             add_micros(own, other)
         }
+        _ if !registered.counts_micros() && !registered.is_text() => {}
         // A declared timestamp is an instant, whatever its schema says.
-        (SqlType::Timestamp | SqlType::FractionalTimestamp, SqlType::Instant | SqlType::LocalTimestamp) => {
-            *own = SqlType::Instant
-        }
-        (SqlType::Time | SqlType::FractionalTime, SqlType::MicroTime) => *own = SqlType::MicroTime,
+        (SqlType::Timestamp | SqlType::FractionalTimestamp, _) => *own = SqlType::Instant,
+        (SqlType::Time | SqlType::FractionalTime, _) => *own = SqlType::MicroTime,
         _ => {}
     }
 }

@@ -11,7 +11,7 @@ use crate::settings::{ERRORS_AS_NULL, NULLS, TASKS, TOPIC_PREFIX};
 use crate::stored::{StoredQuery, ViewDefinition};
 use crate::syntax::tree::{CreateRelation, Identifier, RelationKind, Select, StatementTree};
 use crate::syntax::{Statement, parse};
-use crate::types::SqlType;
+use crate::types::{SqlType, TimeRules};
 use crate::view::{PackedPlan, StoredPlan};
 use ottla_client::data::Part;
 use std::collections::BTreeSet;
@@ -73,7 +73,11 @@ impl Definer<'_> {
     }
 
     pub(super) fn view(&self, request: &ViewRequest<'_>) -> Checked<Definition> {
-        self.or_earlier_times(request.old, |definer| definer.define_view(request))
+        let definition = self.or_earlier_times(request.old, |definer| definer.define_view(request))?;
+        // Two groups must not share the bytes of a key, so the view reads its declared times in the ms that its key holds.
+        let is_cut = definition.entry.query.as_ref().is_some_and(StoredQuery::key_may_lose_micros);
+        let cut = is_cut.then(|| Definer { times: TimeRules::Cut, ..*self }.define_view(request).ok());
+        Ok(cut.flatten().unwrap_or(definition))
     }
 
     fn define_view(&self, request: &ViewRequest<'_>) -> Checked<Definition> {
@@ -334,7 +338,11 @@ fn check_replacement(before: &Relation, after: &mut Relation) -> Checked<()> {
     }
     for (name, of) in &before.value.columns {
         match after.value.columns.iter().find(|(own, _)| own == name) {
-            None => return refusal(format!("lose its column {name}")),
+            None => {
+                return Err(SqlError::new(format!(
+                    "a view cannot lose its column {name}; list its columns in OR REPLACE with CAST(NULL AS {of}) AS {name}, or DROP it with DELETE TOPIC, and create it anew"
+                )));
+            }
             Some((_, new)) if !of.widens_to(new) => {
                 return refusal(format!("change its column {name} from {of} to {new}"));
             }

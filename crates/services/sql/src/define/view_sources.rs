@@ -13,13 +13,23 @@ use crate::syntax::Statement;
 use crate::syntax::tree::Select;
 use crate::types::{SqlType, TimeRules};
 use crate::view::StoredPlan;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) struct PlannedView {
     pub(super) plan: StoredPlan,
     /// Each name in the query, whether it has quotes, and its relation.
     pub(super) sources: Vec<(String, bool, Relation)>,
     uses: NameUses,
+}
+
+/// An integer in a topic with plain JSON.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct IntegerField {
+    topic: String,
+    column: String,
+    /// The position among the integers within that column.
+    position: usize,
 }
 
 impl Definer<'_> {
@@ -30,39 +40,37 @@ impl Definer<'_> {
         select: &Select,
         holds_fractions: impl Fn(&PlannedView) -> bool,
     ) -> Checked<PlannedView> {
-        let widened = self.planned(select, SqlType::InferredInteger)?;
-        let is_inferred = |(name, of): &(String, SqlType)| {
-            widened.uses.has(name) && of.contains(|it| *it == SqlType::InferredInteger)
+        let obstacle = |view: &PlannedView| {
+            let division = view.uses.divides_inferred.then_some("divides it by an integer");
+            division.or_else(|| (!holds_fractions(view)).then_some("writes it with a schema"))
         };
-        let mut inferred = widened.sources.iter().map(|(.., it)| it).filter(|it| it.is_inferred());
-        let topic = inferred.find(|it| it.value.columns.iter().any(is_inferred)).map(|it| it.topic.clone());
-        let obstacle = match topic {
-            Some(topic) if widened.uses.divides_inferred => {
-                Some((topic, "divides them. Cast what it divides to DOUBLE or DECIMAL"))
-            }
-            Some(topic) if !holds_fractions(&widened) => {
-                Some((topic, "writes a schema. Cast those that may have a fraction to DOUBLE or DECIMAL"))
-            }
-            Some(_) | None => None,
-        };
-        let mut view = if obstacle.is_some() { self.planned(select, SqlType::BigInt)? } else { widened };
-        let of_integers = obstacle.map(|(topic, why)| {
-            format!("The first fraction among the integers of {topic} stops the view, because it {why}.")
-        });
+        let mut view = self.planned(select, &|_| true)?;
+        let mut whole = BTreeMap::new();
+        // One field must not keep the fractions of all others out.
+        for field in obstacle(&view).map(|_| inferred_integers(&view)).unwrap_or_default() {
+            whole.extend(obstacle(&self.planned(select, &|own| *own == field)?).map(|why| (field, why)));
+        }
+        if !whole.is_empty() {
+            view = self.planned(select, &|field| !whole.contains_key(field))?;
+        }
+        let of_integers = BTreeSet::from_iter(whole.iter().map(|(IntegerField { topic, column, .. }, why)| {
+            format!("The first fraction in {column} of {topic} stops the view, because it {why}. If one can occur, cast it to DOUBLE or DECIMAL.")
+        }));
         let of_nulls = self.null_warnings(statement, &view);
         view.plan.warnings.extend(of_integers.into_iter().chain(of_nulls));
         Ok(view)
     }
 
-    /// Plans with this type for the integers of plain JSON.
-    fn planned(&self, select: &Select, integers: SqlType) -> Checked<PlannedView> {
+    /// `is_widened` returns whether an integer of plain JSON may get a fraction.
+    fn planned(&self, select: &Select, is_widened: &dyn Fn(&IntegerField) -> bool) -> Checked<PlannedView> {
         let is_exact = self.times == TimeRules::Exact;
         let adapt = move |mut relation: Relation| {
-            let is_inferred = relation.is_inferred();
             let is_undeclared = relation.is_undeclared();
+            if is_exact && relation.is_inferred() {
+                map_integers(&mut relation, is_widened);
+            }
+            // The result of an earlier release has this struct.
             let adapted = |leaf: &SqlType| match leaf {
-                SqlType::BigInt if is_inferred && is_exact => integers.clone(),
-                // The result of an earlier release has this struct.
                 SqlType::Numeric if is_undeclared && !is_exact => numeric_struct(),
                 other => other.clone(),
             };
@@ -95,4 +103,26 @@ impl Definer<'_> {
         }
         warnings
     }
+}
+
+/// Gives each integer of a topic's plain JSON the type with or without fractions.
+fn map_integers(Relation { topic, value, .. }: &mut Relation, is_widened: &dyn Fn(&IntegerField) -> bool) {
+    for (column, of) in &mut value.columns {
+        let next = Cell::new(0);
+        let field =
+            || IntegerField { topic: topic.clone(), column: column.clone(), position: next.replace(next.get() + 1) };
+        *of = of.with_leaves(&|leaf| match leaf {
+            SqlType::BigInt | SqlType::InferredInteger if is_widened(&field()) => SqlType::InferredInteger,
+            other => other.clone(),
+        });
+    }
+}
+
+/// Returns the integers of plain JSON in the columns that a view uses.
+fn inferred_integers(view: &PlannedView) -> BTreeSet<IntegerField> {
+    let fields = RefCell::new(BTreeSet::new());
+    for (.., source) in view.sources.iter().filter(|(.., it)| it.is_inferred()) {
+        map_integers(&mut source.clone(), &|it| view.uses.has(&it.column) && fields.borrow_mut().insert(it.clone()));
+    }
+    fields.into_inner()
 }

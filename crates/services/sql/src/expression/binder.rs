@@ -55,8 +55,7 @@ impl BindingRules<'_> {
 
     /// Returns the type that a value has in an expression. With exact times, none has only whole ms.
     pub(crate) fn computed_as(&self, of: SqlType) -> SqlType {
-        let has_whole_ms = |part: &SqlType| matches!(part, SqlType::Timestamp | SqlType::Time);
-        if self.times == TimeRules::Exact && of.contains(has_whole_ms) { of.fractional() } else { of }
+        if self.times == TimeRules::Exact && of.contains(SqlType::has_whole_ms) { of.fractional() } else { of }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The comparisons of queries with [`TimeRules::Cut`](crate::types::TimeRules::Cut). No new query has a cut time.
+//! The comparisons with cut times. A query with [`TimeRules::Cut`](crate::types::TimeRules::Cut) has those, and so has the reader of its result.
 //!
 //! Such a query is planned from its text at each start, and its state has the keys and the rows that these rules have given it.
 //! So this file stays as it is, although some of its results are wrong below a ms.

@@ -5,6 +5,7 @@ use ottla_connector::convert::{ANY_JSON, MICRO_INSTANT, NANO_INSTANT, PRECISION,
 use ottla_connector::data::json::in_field;
 use ottla_connector::data::{Decimal, Field, Logical, Type};
 use ottla_connector::{Schema, Value};
+use ottla_schema::client::Definition;
 use std::sync::Arc;
 
 /// The digits of a decimal whose schema names none, as in Confluent's converters.
@@ -48,6 +49,14 @@ pub(super) fn of_fractional_ms(ms: Decimal, to: &SqlType) -> Option<Value> {
 /// Returns the struct in which Debezium writes a [`SqlType::Numeric`].
 pub(crate) fn numeric_struct() -> SqlType {
     SqlType::Struct(vec![("scale".to_owned(), SqlType::Integer), ("value".to_owned(), SqlType::Bytes)])
+}
+
+/// Gives the times in microseconds of an Avro schema their logical types. Connect has none for those, so its converter only names them.
+pub(crate) fn add_logical_times(definition: &mut Definition) {
+    for (name, logical) in [(MICRO_TIMESTAMP, "timestamp-micros"), (MICRO_TIME, "time-micros")] {
+        let property = format!(r#""connect.name":"{name}""#);
+        definition.text = definition.text.replace(&property, &format!(r#"{property},"logicalType":"{logical}""#));
+    }
 }
 
 fn is_numeric(schema: &Schema) -> bool {

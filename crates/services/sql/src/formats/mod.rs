@@ -15,7 +15,7 @@ mod record_types;
 mod registry;
 mod writer;
 
-pub(crate) use connect::{numeric_struct, sql_type};
+pub(crate) use connect::{add_logical_times, numeric_struct, sql_type};
 pub(crate) use encoding::{NameCase, PartEncoding, PartLayout, ProtobufNulls, RecordFormat};
 pub(crate) use inference::{ANY_VALUE, JsonShape, Widening, widened_columns};
 pub(crate) use json::JsonSurprises;

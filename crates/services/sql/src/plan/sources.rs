@@ -81,7 +81,7 @@ impl PlannedSource {
             };
             // With cut times, a stored query reads the key of any topic in ms.
             let may_cut = !relation.is_undeclared() || !rules.is_transient && matches!(field, SourceField::Key(_));
-            let of = if may_cut && rules.times == TimeRules::Cut { with_cut_times(&of) } else { rules.computed_as(of) };
+            let of = if may_cut && rules.times == TimeRules::Cut { of.with_cut_ms() } else { rules.computed_as(of) };
             let column = ScopeColumn { source, name, value: scope.next_position(of), is_listed };
             let is_fallback = matches!(field, SourceField::ValueText | SourceField::HeaderTexts);
             if is_fallback { &mut scope.fallbacks } else { &mut scope.columns }.push(column);
@@ -95,6 +95,7 @@ impl PlannedSource {
             let value = Expression { operator: Operator::Struct, operands, of, span: Span::default() };
             scope.fallbacks.push(ScopeColumn { source, name: "payload".to_owned(), value, is_listed: false });
         }
+        relation.map_types(SqlType::uncut);
         Ok(PlannedSource { is_present: name.is_present, ..PlannedSource::of(relation, fields) })
     }
 
@@ -159,10 +160,6 @@ pub(crate) fn reachable_columns(relation: &Relation) -> Vec<(String, SqlType, St
         }
     }
     all
-}
-
-fn with_cut_times(of: &SqlType) -> SqlType {
-    of.with_leaves(&|leaf| if leaf.has_micros() { leaf.clone() } else { leaf.cut() })
 }
 
 /// The columns of the topic `shop.orders` are qualified by `orders`.

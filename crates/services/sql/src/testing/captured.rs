@@ -246,6 +246,35 @@ fn large_value_follows_a_changed_key_whichever_partition_is_read_first() {
 }
 
 #[test]
+fn row_that_takes_a_vacated_key_gets_no_large_value_of_its_former_row() {
+    let mut topic = CapturedTopic::new();
+    let [leaves, arrives] = [("d", "__debezium.newkey"), ("c", "__debezium.oldkey")];
+    topic.change("c", &json!([1, 0, LARGE]));
+    topic.change("c", &json!([4, 0, "a large value of another row"]));
+    // The keys change from 1 to 2, from 2 to 3, and from 4 to 2. The partition of 2 and 3 is read first.
+    for (lsn, (op, header), id) in
+        [(7, arrives, 2), (8, leaves, 2), (8, arrives, 3), (9, arrives, 2), (7, leaves, 1), (9, leaves, 4)]
+    {
+        (topic.partition, topic.lsn) = (i32::from(matches!(id, 2 | 3)), Some(lsn));
+        topic.send(op, &json!([id, 0, UNCHANGED]), Some(header));
+    }
+
+    assert_eq!(topic.both("SELECT body FROM t AS OF NOW WHERE id = 2"), "a large value of another row");
+}
+
+#[test]
+fn tombstone_needs_no_order_against_a_truncate() {
+    let mut topic = CapturedTopic::new();
+    for (partition, lsn, op, id) in [(1, 1, "c", 1), (0, 3, "t", 0), (1, 2, "d", 1), (1, 2, "d", 1), (1, 4, "c", 2)] {
+        (topic.partition, topic.lsn) = (partition, Some(lsn));
+        topic.send(op, &json!([id, 0, "a"]), None);
+    }
+    topic.bench.topics.log[3].value = None;
+
+    assert_eq!(topic.both("SELECT id FROM t AS OF NOW"), "2");
+}
+
+#[test]
 fn row_stays_one_row_when_its_key_gets_a_wider_type() {
     let mut topic = CapturedTopic::new();
     topic.change("c", &json!([1, 100, "a"]));

@@ -2,13 +2,15 @@
 
 use super::bench::TestBench;
 use crate::define::Definer;
+use crate::formats::SchemaStore;
 use crate::stored::StoredQuery;
 use crate::syntax::parse;
 use crate::syntax::tree::StatementTree;
 use crate::types::TimeRules;
 use crate::view::ViewClock;
+use ottla_client::data::Part;
 use ottla_schema::Format;
-use ottla_schema::client::Definition;
+use ottla_schema::client::{Definition, SchemaId};
 
 /// Each way in which a table gets its times. Both times of a row are within one ms.
 const SOURCES: [&str; 6] = ["fine", "declared", "declared_avro", "kept", "kept_avro", "kept_view"];
@@ -209,7 +211,7 @@ fn replaced_query_keeps_the_precision_of_its_keys() {
 }
 
 #[test]
-fn refreshed_view_gets_exact_times_unless_that_changes_their_unit() {
+fn refreshed_view_keeps_the_precision_and_the_unit_of_its_times() {
     let mut bench = readings();
     create_earlier(&mut bench, TimeRules::Cut, "CREATE MATERIALIZED VIEW v AS SELECT MAX(x) AS x FROM declared");
     create_earlier(
@@ -220,7 +222,49 @@ fn refreshed_view_gets_exact_times_unless_that_changes_their_unit() {
 
     bench.run_all("REFRESH MATERIALIZED VIEW v; REFRESH MATERIALIZED VIEW w; REFRESH MATERIALIZED VIEW w");
 
-    assert_eq!(["V", "W"].map(|it| last_value(&bench, it)), [r#"{"x":1767225600123.457}"#, r#"{"x":1767225600123}"#]);
+    assert_eq!(["V", "W"].map(|it| last_value(&bench, it)), [r#"{"x":1767225600123}"#; 2]);
+}
+
+#[test]
+fn time_equals_its_copy_in_the_result_of_an_earlier_release() {
+    for (times, kind) in
+        [TimeRules::Coarse, TimeRules::Cut].into_iter().flat_map(|it| [(it, "TABLE"), (it, "MATERIALIZED VIEW")])
+    {
+        let mut bench = readings();
+        create_earlier(&mut bench, times, &format!("CREATE {kind} r AS SELECT id, x FROM declared"));
+        let select = "SELECT d.id AS id, r.x AS x, d.x = r.x AS same FROM declared d JOIN r ON d.id = r.id";
+        bench.run_all(&format!("CREATE MATERIALIZED VIEW v AS {select}; CREATE TABLE t AS {select}"));
+
+        for source in [&format!("({select})"), "v", "t"] {
+            let rows = bench.shown(&format!("SELECT COUNT(*), MAX(x) FROM {source} q WHERE same"));
+            assert_eq!(rows, "3|2026-01-01T00:00:00.123", "{times:?} {kind} {source}");
+        }
+        assert_eq!(bench.shown("SELECT COUNT(*) FROM fine f JOIN r ON f.x = r.x AND f.id = r.id"), "3");
+    }
+}
+
+#[test]
+fn view_whose_key_has_ms_groups_by_ms_with_a_warning() {
+    for format in ["AVRO", "JSON_SR", "CONNECT_JSON"] {
+        let mut bench = readings();
+        let create = format!(
+            "CREATE MATERIALIZED VIEW v WITH (FORMAT='{format}') AS SELECT x, COUNT(*) AS n FROM declared GROUP BY x"
+        );
+        assert!(defined(&bench, TimeRules::Exact, &create).precision_warning().is_some(), "{format}");
+
+        bench.run_all(&create);
+
+        assert_eq!(bench.shown("SELECT * FROM v"), "2026-01-01T00:00:00.123|3", "{format}");
+    }
+}
+
+#[test]
+fn avro_table_gives_its_microseconds_their_logical_type() {
+    let bench = readings();
+    let id = bench.schemas.latest("KEPT_AVRO", Part::Value).unwrap().unwrap();
+    let schema = bench.schemas.by_id(("KEPT_AVRO", Part::Value), SchemaId::Number(id)).unwrap();
+
+    assert!(format!("{schema:?}").contains("timestamp-micros"));
 }
 
 fn defined(bench: &TestBench, times: TimeRules, text: &str) -> StoredQuery {

@@ -75,6 +75,33 @@ fn view_that_a_fraction_would_stop_says_so() {
 }
 
 #[test]
+fn field_that_must_stay_whole_leaves_the_others_their_fractions() {
+    let rows = [r#"{"o":{"k":8,"n":1}}"#, r#"{"o":{"k":8,"n":0.5}}"#];
+    for (options, select) in [
+        ("", "SELECT o->k / 3 AS k, SUM(o->n)::double AS n FROM t GROUP BY 1"),
+        ("WITH (FORMAT='AVRO')", "SELECT o->k - 6 AS k, SUM(CAST(o->n AS DOUBLE)) AS n FROM t GROUP BY 1"),
+    ] {
+        let mut bench = with_values(&rows[..1]);
+        bench.create_surveyed(options, select);
+
+        add(&mut bench, &rows[1..]);
+
+        assert_eq!(bench.shown("SELECT * FROM v"), "2|1.5", "{select}");
+    }
+}
+
+#[test]
+fn reader_of_a_view_gets_no_mix_of_integer_and_exact_quotients() {
+    let mut bench = with_values(&WHOLE);
+    bench.create_surveyed("", "SELECT k, SUM(n) AS n FROM t GROUP BY k");
+    assert_eq!(bench.shown("SELECT n / 2 FROM v WHERE k = 2"), "3");
+
+    add(&mut bench, &FRACTIONS);
+
+    assert!(bench.surveyed("SELECT n / 2 FROM v").contains("CAST one side to DOUBLE"));
+}
+
+#[test]
 fn field_without_a_value_becomes_a_text_only_with_a_warning() {
     let record = r#"{"n":1,"tip":null,"o":{"a":1,"b":null}}"#;
     let warns = |select| with_values(&[record]).create_surveyed("", select).concat().contains("has had no value");

@@ -132,13 +132,16 @@ fn of_integers(operator: Arithmetic, left: i64, right: i64, of: &SqlType) -> Com
     result.and_then(narrowed).ok_or_else(|| bad(format!("the result is too large for {of}; CAST to a wider type")))
 }
 
-/// Two whole values of an inferred `BIGINT` are divided as integers.
+/// Two whole values of an inferred `BIGINT` are divided as integers. An exact quotient in other rows would not match those.
 fn of_any_scale(operator: Arithmetic, left: &Value, right: &Value, of: &SqlType) -> Computed<Value> {
     let integers = left.as_i64().zip(right.as_i64()).filter(|_| operator != Arithmetic::Divide || of.is_integer());
     if let Some(Ok(whole)) = integers.map(|(left, right)| of_integers(operator, left, right, of)) {
         return Ok(whole);
     }
     let Some((left, right)) = decimal::of_value(left).zip(decimal::of_value(right)) else { return Ok(Value::Null) };
+    if operator == Arithmetic::Divide && of.is_integer() && left.scale().max(right.scale()) > 0 {
+        return Err(bad("a division of integers has met a fraction; CAST one side to DOUBLE or DECIMAL"));
+    }
     let scale = match operator {
         Arithmetic::Add | Arithmetic::Subtract | Arithmetic::Remainder => left.scale().max(right.scale()),
         Arithmetic::Multiply => left.scale() + right.scale(),

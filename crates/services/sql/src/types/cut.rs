@@ -1,4 +1,4 @@
-//! The types that only queries with [`TimeRules::Cut`](super::TimeRules::Cut) have.
+//! The types of the times that a query without [`TimeRules::Exact`](super::TimeRules::Exact) reads or has written.
 
 use super::SqlType;
 
@@ -14,6 +14,11 @@ impl SqlType {
             _ if leaf.is_time_of_day() => SqlType::CutTime,
             other => other.clone(),
         })
+    }
+
+    /// Returns the type whose times without microseconds are cut times.
+    pub(crate) fn with_cut_ms(&self) -> SqlType {
+        self.with_leaves(&|leaf| if leaf.has_micros() { leaf.clone() } else { leaf.cut() })
     }
 
     /// Returns the type with the same values whose times cut no others.

@@ -97,7 +97,7 @@ pub enum SqlType {
     Array(Box<SqlType>),
     Map(Box<SqlType>, Box<SqlType>),
     Struct(Vec<(String, SqlType)>),
-    /// A declared [`SqlType::Timestamp`] in a query of an earlier release, which cuts a finer time to compare it with this one.
+    /// A [`SqlType::Timestamp`] that may have lost its microseconds. A finer time is cut too for a comparison with this one.
     CutTimestamp,
     /// The same for a [`SqlType::Time`].
     CutTime,
@@ -159,6 +159,10 @@ impl SqlType {
     /// Returns whether it is a time that keeps microseconds.
     pub(crate) fn has_micros(&self) -> bool {
         self.counts_micros() || self.is_fractional()
+    }
+
+    pub(crate) fn has_whole_ms(&self) -> bool {
+        matches!(self, SqlType::Timestamp | SqlType::Time)
     }
 
     pub(crate) fn is_fractional(&self) -> bool {
