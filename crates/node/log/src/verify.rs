@@ -8,6 +8,7 @@ use crate::producers::{Producers, snapshot};
 use crate::segment::Segment;
 use crate::segment::audit::{IndexAudit, IndexFiles};
 use crate::segment::lookup::Found;
+use crate::segment::scan::is_unreadable;
 use crate::view::{ReadError, View};
 use ottla_host::File;
 use ottla_host::disk::read_exact_at;
@@ -20,8 +21,6 @@ use std::sync::Arc;
 
 /// Bytes that one step reads, unless a batch is larger.
 const STEP_BYTES: u64 = 1 << 20;
-/// The error of a sector that the device cannot read.
-const EIO: i32 = 5;
 
 /// The first unreadable batch of a segment.
 #[derive(Clone, Debug)]
@@ -100,11 +99,6 @@ pub fn closed_bases(view: &View) -> Vec<Offset> {
 /// Returns whether a batch of this log can have the epoch. A follower stops at an epoch that is too high.
 pub(crate) fn has_plausible_epoch(view: &View, offset: Offset, epoch: LeaderEpoch) -> bool {
     view.epoch_of(offset).and(view.latest_epoch()).is_none_or(|latest| (LeaderEpoch::UNKNOWN..=latest).contains(&epoch))
-}
-
-/// Returns whether the error of a read means that the bytes are lost.
-pub(crate) fn is_unreadable(error: &io::Error) -> bool {
-    error.kind() == io::ErrorKind::UnexpectedEof || error.raw_os_error() == Some(EIO)
 }
 
 impl Verification {

@@ -23,7 +23,7 @@ use crate::epochs::{EpochEnd, Epochs};
 use crate::home::{DamageSink, Home};
 use crate::segment::Segment;
 use crate::segment::lookup::Found;
-use crate::verify::is_unreadable;
+use crate::segment::scan::is_unreadable;
 use arc_swap::ArcSwap;
 use ottla_host::File;
 use ottla_host::planted::{self, Bug};

@@ -2,7 +2,7 @@
 
 use crate::home::Home;
 use crate::segment::Segment;
-use crate::verify::is_unreadable;
+use crate::segment::scan::is_unreadable;
 use ottla_host::disk::read_exact_at;
 use ottla_wire::batch::{HEADER_SIZE, StoredHeader};
 use std::collections::VecDeque;

@@ -3,9 +3,9 @@
 //! Readers get only entries that are proven; `view/abort_proof.rs` says how.
 
 use super::Segment;
+use super::scan::is_unreadable;
 use crate::dir::names::FileKind;
 use crate::home::Home;
-use crate::verify::is_unreadable;
 use ottla_host::disk::{Open, read_exact_at};
 use ottla_wire::ids::{Offset, ProducerId};
 use std::io;

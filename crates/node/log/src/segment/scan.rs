@@ -10,6 +10,8 @@ pub(crate) const LOOK: usize = 4096;
 pub(crate) const REPLAY: usize = 512 << 10;
 /// Above this batch size only headers are read, one by one.
 const SPARSE: usize = 32 << 10;
+/// The error of a sector that the device cannot read.
+const EIO: i32 = 5;
 
 /// Where a scan stopped.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -95,4 +97,9 @@ impl<'f, B: AsRef<[u8]> + AsMut<[u8]>> Scan<'f, B> {
         self.have = self.at..self.at + filled as u64;
         Ok(true)
     }
+}
+
+/// Returns whether the error of a read means that the bytes are lost.
+pub(crate) fn is_unreadable(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::UnexpectedEof || error.raw_os_error() == Some(EIO)
 }

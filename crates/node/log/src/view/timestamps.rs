@@ -3,8 +3,8 @@
 use super::{ReadError, TimestampOffset, View};
 use crate::config::LogConfig;
 use crate::segment::Segment;
+use crate::segment::scan::is_unreadable;
 use crate::segment::scan::{LOOK, Scan, Stop};
-use crate::verify::is_unreadable;
 use ottla_host::disk::read_exact_at;
 use ottla_host::{File, WallClock};
 use ottla_wire::batch::{StoredHeader, ValidBatch};

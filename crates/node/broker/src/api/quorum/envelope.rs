@@ -39,14 +39,19 @@ async fn open(cx: &RequestContext, call: &Call<'_, EnvelopeRequest<'_>>, table: 
     let client = request.request_principal.as_deref().and_then(Forwardee::decode);
     let Forwardee { principal, is_by_token, groups } = client.ok_or(ErrorCode::PRINCIPAL_DESERIALIZATION_FAILURE)?;
     let ip = address(&request.client_host_address).ok_or(ErrorCode::INVALID_REQUEST)?;
-    check(table, &request.request_data)?;
+    let key = check(table, &request.request_data)?;
     let addresses = (SocketAddr::new(ip, 0), call.peer.local);
     let (cx, listener) = (call.peer.cx.clone(), call.peer.listener.clone());
     let mut peer =
         ClientSession::new(cx, Identity { principal, is_by_token }, addresses, ListenerKind::Controller, listener);
     peer.envelope = Some(Enveloped { groups: groups.map(Arc::new) });
     let frame = Bytes::copy_from_slice(&request.request_data);
-    match serve_as_client(&call.peer.cx.host, table, peer, frame).await {
+    let served = match key {
+        // Operators and health need the state of the quorum most when the workers are saturated.
+        ApiKey::DescribeQuorum => own::serve(table, Arc::new(peer), frame).await,
+        _ => serve_as_client(&call.peer.cx.host, table, peer, frame).await,
+    };
+    match served {
         Ok(Served { is_misplaced: true, .. }) => Err(ErrorCode::NOT_CONTROLLER),
         Ok(Served { response, .. }) => Ok(response),
         Err(reason) => {
@@ -71,8 +76,8 @@ async fn serve_as_client(host: &Host, table: Table, peer: ClientSession, frame: 
     served.await.unwrap_or_else(|_| Err("its task has ended".to_owned()))
 }
 
-/// Checks that the request in the envelope is one that brokers forward, in a version that is served here.
-fn check(table: Table, frame: &[u8]) -> Result<(), ErrorCode> {
+/// Returns the API of the request in the envelope, if brokers forward that, and its version is served here.
+fn check(table: Table, frame: &[u8]) -> Result<ApiKey, ErrorCode> {
     let mut start = Cursor::new(frame);
     let (Ok(key), Ok(version)) = (start.i16(), start.i16()) else { return Err(ErrorCode::INVALID_REQUEST) };
     let key = ApiKey::try_from(key).map_err(|_| ErrorCode::INVALID_REQUEST)?;
@@ -80,7 +85,7 @@ fn check(table: Table, frame: &[u8]) -> Result<(), ErrorCode> {
         return Err(ErrorCode::INVALID_REQUEST);
     }
     let is_served = key.info().versions.contains(ApiVersion(version));
-    if is_served { Ok(()) } else { Err(ErrorCode::UNSUPPORTED_VERSION) }
+    if is_served { Ok(key) } else { Err(ErrorCode::UNSUPPORTED_VERSION) }
 }
 
 fn address(bytes: &[u8]) -> Option<IpAddr> {

@@ -1,6 +1,7 @@
 //! Bytes of stored batches flip.
 
 use super::{COMPACT, DELETE, ReplicaWorld, VERIFY_OFTEN, catches};
+use crate::tests::several::SECOND;
 use crate::tests::several::machines::reported;
 use crate::tests::several::planned::reassign;
 use ottla_host::disk::{Open, write_all_at};
@@ -60,10 +61,20 @@ fn repaired_segment_has_its_aborted_transactions_before_the_next_verification() 
     for policy in [DELETE, COMPACT] {
         catches(Bug::ForgottenRepairedAbort, async |sim: Sim| {
             let world = written(sim, &[policy]).await;
+            let header = || world.files(1, "00000.log").first().map(|(_, bytes)| bytes[..30].to_vec());
+            let intact = header();
             erase_first_header(&world, 1);
-            world.read().await;
-            world.sleep(16).await;
-            world.dissenters(&[1, 2]).await
+            let read = async {
+                world.read().await;
+                world.sleep(16).await;
+            };
+            let has_index_at_once = async {
+                for _ in (0..1600).take_while(|_| header() != intact) {
+                    world.cluster.sim.sleep(SECOND / 100).await;
+                }
+                !world.files(1, ".txnindex").is_empty()
+            };
+            if tokio::join!(read, has_index_at_once).1 { world.dissenters(&[1, 2]).await } else { vec![1] }
         });
     }
 }
