@@ -87,12 +87,16 @@ impl Definer<'_> {
     }
 
     /// Returns a warning for each field that has no type yet, unless the statement gives it one with a cast.
-    fn null_warnings(&self, statement: &Statement<'_>, PlannedView { sources, uses, .. }: &PlannedView) -> Vec<String> {
+    fn null_warnings(
+        &self,
+        statement: &Statement<'_>,
+        PlannedView { plan, sources, uses }: &PlannedView,
+    ) -> Vec<String> {
         let uncast =
             Vec::from_iter(uses.texts.keys().map(|&[start, end]| statement.part(Span { start, end }).to_lowercase()));
         let is_read_as_text = |path: &Vec<String>| match path.iter().position(|name| !uses.found.contains(name)) {
             _ if path.first().is_some_and(|column| uses.starred.contains(column)) => true,
-            Some(unnamed) => unnamed > 0,
+            Some(unnamed) => unnamed > 0 && plan.columns.iter().any(|it| has_field(&it.of, &path[unnamed])),
             None => path.last().is_some_and(|name| uncast.iter().any(|text| text.contains(&name.to_lowercase()))),
         };
         let mut warnings = Vec::new();
@@ -103,6 +107,11 @@ impl Definer<'_> {
         }
         warnings
     }
+}
+
+fn has_field(of: &SqlType, name: &str) -> bool {
+    matches!(of, SqlType::Struct(fields) if fields.iter().any(|(own, _)| own == name))
+        || of.parts().into_iter().any(|part| has_field(part, name))
 }
 
 /// Gives each integer of a topic's plain JSON the type with or without fractions.

@@ -309,7 +309,10 @@ fn result_has_the_primary_key_unless_an_earlier_release_has_planned_it() {
     let key = |view: CapturedView| view.query.target.key.columns[0].0.clone();
 
     assert_eq!(key(topic.view("SELECT n, id FROM t AS OF NOW WHERE n > 0")), "id");
-    assert_eq!(key(topic.view("SELECT a.id, b.body FROM t a AS OF NOW JOIN t b AS OF NOW ON a.n = b.id")), "id");
+    assert_eq!(
+        key(topic.view("SELECT a.id AS id, b.body AS body FROM t a AS OF NOW JOIN t b AS OF NOW ON a.n = b.id")),
+        "id"
+    );
     assert_eq!(key(topic.view("SELECT n FROM t AS OF NOW")), "ROWKEY");
     assert_eq!(key(topic.earlier_view("SELECT n, id FROM t AS OF NOW")), "ROWKEY");
 }

@@ -71,7 +71,7 @@ fn microseconds_are_a_timestamp_unless_a_column_asks_for_their_number() {
          CREATE STREAM raw (seen BIGINT) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='AVRO'); INSERT INTO raw VALUES (3000001)",
     );
 
-    assert_eq!(bench.shown("SELECT * FROM t"), "1970-01-01T00:00:02.000, 1970-01-01T00:00:03.000");
+    assert_eq!(bench.shown("SELECT * FROM t"), "1970-01-01T00:00:02.000, 1970-01-01T00:00:03.000001");
     assert_eq!(bench.shown("SELECT * FROM raw"), "2000000, 3000001");
     assert_eq!(
         bench.surveyed("SELECT MAX(seen) - MIN(seen), MAX(seen) FROM \"t\""),
@@ -275,7 +275,7 @@ fn small_record_that_would_become_a_huge_row_is_not_decoded() {
 }
 
 #[test]
-fn stored_query_cuts_the_times_of_texts_at_their_ms() {
+fn stored_query_keeps_the_microseconds_of_texts() {
     let mut bench = TestBench::default();
     bench.run_all(
         "CREATE STREAM t (at STRING) WITH (FORMAT='JSON');
@@ -283,5 +283,5 @@ fn stored_query_cuts_the_times_of_texts_at_their_ms() {
          INSERT INTO t VALUES ('2026-01-01T00:00:00.000100'), ('2026-01-01T00:00:00.000200')",
     );
 
-    assert_eq!(bench.shown("SELECT * FROM counts"), "2026-01-01T00:00:00.000|2");
+    assert_eq!(bench.shown("SELECT * FROM counts"), "2026-01-01T00:00:00.000100|1, 2026-01-01T00:00:00.000200|1");
 }

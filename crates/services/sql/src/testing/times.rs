@@ -165,6 +165,7 @@ fn stored_groups_and_joins_tell_microseconds_apart() {
          INSERT INTO a VALUES ('2026-01-01T00:00:00.000100');
          INSERT INTO b VALUES ('2026-01-01T00:00:00.000100', 1), ('2026-01-01T00:00:00.000200', 2)",
     );
+    bench.settle().unwrap();
 
     assert_eq!(bench.shown("SELECT * FROM pairs"), "2026-01-01T00:00:00.000100|1");
     assert_eq!(bench.shown("SELECT n FROM sums ORDER BY at"), "1, 2");

@@ -98,7 +98,7 @@ fn reader_of_a_view_gets_no_mix_of_integer_and_exact_quotients() {
 
     add(&mut bench, &FRACTIONS);
 
-    assert!(bench.surveyed("SELECT n / 2 FROM v").contains("CAST one side to DOUBLE"));
+    assert!(bench.shown("SELECT n / 2 FROM v").contains("CAST one side to DOUBLE"));
 }
 
 #[test]
@@ -133,28 +133,4 @@ fn plain_numeric_is_an_exact_number_in_every_format_of_a_view() {
 
         assert_eq!([bench.surveyed(select), bench.shown("SELECT * FROM v")], ["120.5|120|3|15.0625"; 2], "{format}");
     }
-}
-
-#[test]
-fn temporary_print() {
-    let mut out = String::new();
-    let mut add = |bench: &TestBench| {
-        let view = bench.catalog.exact("V").unwrap().unwrap().query.clone().unwrap().view.unwrap();
-        out += &(serde_json::to_string(&view.plan.unwrap().unpack().unwrap()).unwrap() + "\n");
-    };
-    let mut bench = with_values(&WHOLE);
-    bench.create_surveyed("", "SELECT k, SUM(n * 1.5) AS n FROM t GROUP BY k");
-    add(&bench);
-    for times in [crate::types::TimeRules::Exact, crate::types::TimeRules::Cut] {
-        let mut bench = TestBench::default();
-        bench.run_all("CREATE STREAM a (at TIMESTAMP, clock TIME) WITH (FORMAT='JSON')");
-        let all =
-            crate::syntax::parse("CREATE MATERIALIZED VIEW v AS SELECT clock, MAX(at) AS at FROM a GROUP BY clock")
-                .unwrap();
-        let crate::syntax::tree::StatementTree::Create(create) = &all[0].tree else { panic!() };
-        let definition = crate::define::Definer { times, ..bench.definer() }.create(&all[0], create).unwrap();
-        bench.define(definition).unwrap();
-        add(&bench);
-    }
-    std::fs::write("/tmp/plan/golden.jsonl", out).unwrap();
 }
