@@ -193,7 +193,32 @@ def held_orphan_becomes_a_dead_letter_without_a_restart(bench: Bench) -> None:
     assert f"{bench.prefix}strays-0: the target rejects" not in bench.worker.log.read_text()
 
 
+def bulk_delete_gets_the_updates_of_its_children_behind_it(bench: Bench) -> None:
+    """More deletes wait than one attempt usually postpones."""
+    bosses = range(1, 1051)
+    bench.sql("create table staff (id int primary key, parent int, foreign key (parent) references staff (id) on delete set null)")
+    _send_transactions(bench, "staff", [
+        [*((None, (key, None)) for key in bosses), *((None, (-key, key)) for key in bosses)],
+        [*(((key, None), None) for key in bosses), *(((-key, key), (-key, None)) for key in bosses)]], "postgresql")
+    bench.sink("staff", UPSERT)
+    bench.wait_for_rows("select count(*), count(parent), max(id) from staff", [(len(bosses), 0, -1)])
+
+
+def replica_role_copies_tables_that_refer_to_each_other(bench: Bench) -> None:
+    if not bench.is_postgres:
+        return
+    bench.sql("create table teams (id int primary key, parent int not null)")
+    bench.sql("create table leads (id int primary key, parent int not null references teams on delete cascade)")
+    bench.sql("alter table teams add foreign key (parent) references leads")
+    send(bench, "teams", (None, (1, 7)), (None, (2, 7)), ((2, 7), None))
+    send(bench, "leads", (None, (7, 2)), ((7, 2), (7, 1)))
+    for table in ("teams", "leads"):
+        bench.sink(table, UPSERT | {"connection.options": "-c session_replication_role=replica"})
+    bench.wait_for_rows("select * from teams union all select * from leads order by id", [(1, 7), (7, 1)])
+
+
 STORIES = [
+    bulk_delete_gets_the_updates_of_its_children_behind_it, replica_role_copies_tables_that_refer_to_each_other,
     delete_waits_for_the_connector_of_its_children, truncate_keeps_the_children_of_reloaded_rows, binlog_relies_on_the_cascades_of_the_target,
     move_that_a_cascade_of_the_binlog_has_overtaken_is_refused, rows_that_refer_to_each_other_are_deleted,
     rows_that_share_a_key_in_debeziums_records_all_stay, key_that_cannot_be_updated_changes_without_a_cascade,

@@ -12,6 +12,7 @@
 
 use super::name::TableName;
 use super::offsets::Claim;
+use super::ties::RUNS_FOREIGN_KEYS;
 use crate::connection::{Cause, Dialect, Failure, Session};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -180,7 +181,7 @@ fn postgres_queries(table: &str) -> [String; 2] {
            (SELECT string_agg(format('c.%I = t.%I', c.attname, t.attname), ' AND ') FROM unnest(conkey, confkey) k(c, t) \
             JOIN pg_attribute c ON (c.attrelid, c.attnum) = (conrelid, k.c) \
             JOIN pg_attribute t ON (t.attrelid, t.attnum) = (confrelid, k.t)), confdeltype::text, confupdtype::text \
-         FROM pg_constraint WHERE confrelid IN {own} \
+         FROM pg_constraint WHERE confrelid IN {own} AND {RUNS_FOREIGN_KEYS} \
          AND conparentid NOT IN (SELECT oid FROM pg_constraint WHERE confrelid IN {own})",
         root(&table),
         root("conrelid"),

@@ -4,6 +4,7 @@
 //! - A transaction in which two rows may have one key waits for its end.
 //! - A cascade into rows of a table without a mark waits briefly for the first record of that table.
 //! - A change that violates a constraint waits for the records that end the violation, and is rejected after a while.
+//!   A foreign key in a copy of PostgreSQL is awaited without a limit, unless the user wants to skip such records.
 //! - A change whose cascade would reach rows that have records of their own waits without a limit. It is no bad record.
 
 use super::change::{Action, Change};
@@ -43,6 +44,8 @@ pub(super) struct WriterPatience {
     blocked: BTreeMap<i64, Monotonic>,
     /// Shows the wait for this offset in the task's status.
     shown: Option<(i64, Wait)>,
+    /// Whether a rejected record is skipped. Otherwise it fails the task.
+    pub(super) skips_rejected: bool,
 }
 
 /// Returns whether a writer takes no further records. A delete and its tombstone always get their create.
@@ -130,7 +133,9 @@ impl WriterPatience {
                 (*offset, begin_wait(&format!("offset {offset} of {topic} waits for other records: {why}")))
             })
         });
-        let violations = blocked.into_iter().filter(|change| !change.would_cascade).map(|change| change.rejection);
+        let may_end =
+            |change: &BlockedChange| !change.would_cascade && (self.skips_rejected || !change.awaits_relative);
+        let violations = blocked.into_iter().filter(may_end).map(|change| change.rejection);
         let wait_max = |offset| if is_named_by_debezium(record(offset)) { LONG_WAIT } else { SHORT_WAIT };
         violations.filter(|it| now - self.blocked[&it.offset] >= wait_max(it.offset)).collect()
     }

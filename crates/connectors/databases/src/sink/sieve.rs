@@ -113,6 +113,7 @@ impl<'a> RowSieve<'a> {
         let blocked = self.postponed.iter().map(|(change, failure)| BlockedChange {
             rejection: rejection(change, failure),
             would_cascade: failure.violation == Some(Violation::Cascade),
+            awaits_relative: failure.violation == Some(Violation::ForeignKey) && change.has_complete_log,
         });
         Ok(Leftovers {
             offsets: waiting.flat_map(Change::with_old).map(|change| change.offset).collect_tree(),
@@ -244,8 +245,10 @@ impl<'a> RowSieve<'a> {
     /// Returns the index of the first change before which postponed changes get another attempt.
     /// The newest get it at the end of their statement. The others get it before a change that must not overtake them.
     fn first_retry(&self, part: &[Change]) -> Option<usize> {
-        let (last, _) = self.postponed.last()?;
-        if self.postponed.len() >= POSTPONED_MAX || last.action == Action::Truncate {
+        let (last, failure) = self.postponed.last()?;
+        // The log has all deletes of a statement before the changes of their children.
+        let is_limited = !self.is_stalled || failure.violation != Some(Violation::Cascade);
+        if (is_limited && self.postponed.len() >= POSTPONED_MAX) || last.action == Action::Truncate {
             return Some(0);
         }
         let is_new = self.retried < self.postponed.len();

@@ -160,13 +160,33 @@ fn batch_that_is_reordered_or_deletes_checks_that_its_table_has_no_new_tie() {
 async fn violation_waits_for_a_bounded_time_unless_it_follows_a_cascade_that_waits() {
     let mut patience = WriterPatience::default();
     let held = [5, 6, 7].map(|offset| (offset, record("1:a,b")));
-    let blocked =
-        |offset| BlockedChange { rejection: Rejection::bad(offset, String::new()), would_cascade: offset == 6 };
+    let blocked = |offset| BlockedChange {
+        rejection: Rejection::bad(offset, String::new()),
+        would_cascade: offset == 6,
+        awaits_relative: false,
+    };
     let overdue = [0, 2, 3, 1000].map(|seconds| {
         let now = Monotonic(0) + Duration::from_secs(seconds);
         Vec::from_iter(patience.note_attempt(now, &held, [5, 6, 7].map(blocked).into()).iter().map(|it| it.offset))
     });
     assert_eq!(overdue, [vec![], vec![], vec![5], vec![5]]);
+}
+
+#[tokio::test]
+async fn row_of_a_complete_log_awaits_its_parent_unless_rejected_records_are_skipped() {
+    let held = [(5, record("1:a,b"))];
+    let orphan = || {
+        vec![BlockedChange { rejection: Rejection::bad(5, String::new()), would_cascade: false, awaits_relative: true }]
+    };
+    for skips_rejected in [false, true] {
+        let mut patience = WriterPatience::default();
+        patience.skips_rejected = skips_rejected;
+        patience.note_attempt(Monotonic(0), &held, orphan());
+
+        let overdue = patience.note_attempt(Monotonic(0) + Duration::from_secs(1000), &held, orphan());
+
+        assert_eq!(overdue.len(), usize::from(skips_rejected));
+    }
 }
 
 #[test]

@@ -7,6 +7,9 @@
 use super::name::TableName;
 use crate::connection::{Dialect, Session};
 
+/// PostgreSQL neither checks nor cascades a foreign key for a session that applies replicated changes.
+pub(super) const RUNS_FOREIGN_KEYS: &str = "current_setting('session_replication_role') <> 'replica'";
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Tie {
     /// A foreign key leads from the table back to it. In PostgreSQL, it may lead through other tables.
@@ -17,6 +20,8 @@ pub(super) enum Tie {
     Referenced,
     /// Such a foreign key has `ON DELETE CASCADE`.
     DeleteCascade,
+    /// Such a foreign key refers to other columns than the primary key, and PostgreSQL cascades their updates.
+    SecondKeyCascade,
     Trigger,
     DeleteTrigger,
     /// PostgreSQL acts on each written row at the end of its statement, and so after the later rows.
@@ -103,6 +108,17 @@ impl TableTies {
         self.has(Tie::Referenced) || self.may_cascade()
     }
 
+    /// No change can wait for this cascade, because the records of the children need the parent's new value.
+    pub(super) fn warn_of_second_key(&self, table: &str) {
+        if self.has(Tie::SecondKeyCascade) {
+            tracing::warn!(
+                table,
+                "an update of a unique column cascades, so a child can get the wrong parent if the source reuses a value; \
+                 give the sink's user session_replication_role=replica"
+            );
+        }
+    }
+
     /// Warns if the deletes of a partition can overtake changes in other partitions, and no mark prevents that.
     pub(super) fn warn_of_cascades(&self, table: &str, partition: i32) {
         if self.has(Tie::DeleteCascade) && (!self.has(Tie::SelfReference) || partition > 0) {
@@ -133,14 +149,16 @@ fn postgres_queries(table: &str) -> TieQueries {
     let index = |rest: &str| format!("EXISTS (SELECT FROM pg_index WHERE indrelid = ANY(own) AND {rest})");
     let parents = "WITH RECURSIVE parents(id) AS (SELECT confrelid FROM pg_constraint WHERE conrelid = ANY(own) \
         UNION SELECT confrelid FROM pg_constraint JOIN parents ON conrelid = id WHERE contype = 'f') TABLE parents";
-    let follows_second_key = "conrelid = ANY(own) AND confupdtype IN ('c', 'n', 'd') \
-        AND conindid NOT IN (SELECT indexrelid FROM pg_index WHERE indrelid = ANY(own) AND indisprimary)";
+    let updates_second_key = "confupdtype IN ('c', 'n', 'd') \
+        AND conindid NOT IN (SELECT indexrelid FROM pg_index WHERE indisprimary)";
+    let follows_second_key = &format!("conrelid = ANY(own) AND {updates_second_key}");
     let is_opaque = "EXISTS (SELECT FROM pg_class WHERE oid = ANY(own) AND (relhasrules OR relkind = 'f'))";
     // In `tgtype`, 1 stands for FOR EACH ROW, 2 for BEFORE, and 8 for DELETE.
     let conditions = vec![
         (Tie::SelfReference, format!("own && ARRAY({parents})")),
         (Tie::Referenced, child("TRUE")),
         (Tie::DeleteCascade, child("confdeltype = 'c'")),
+        (Tie::SecondKeyCascade, child(&format!("{updates_second_key} AND {RUNS_FOREIGN_KEYS}"))),
         (Tie::Trigger, trigger("NOT tgisinternal")),
         (Tie::DeleteTrigger, trigger("NOT tgisinternal AND tgtype & 8 = 8")),
         (

@@ -43,6 +43,8 @@ pub(super) struct BlockedChange {
     pub(super) rejection: Rejection,
     /// Whether the sink holds it back. Otherwise the database refuses it.
     pub(super) would_cascade: bool,
+    /// Whether it violates a foreign key although its log is complete, so that another record will end the violation.
+    pub(super) awaits_relative: bool,
 }
 
 impl Rejection {

@@ -66,6 +66,7 @@ struct Progress<'a> {
 
 impl Writer for TableWriter {
     async fn put(&mut self, batch: &mut Batch) -> Done<i64> {
+        self.patience.skips_rejected = batch.may_reject;
         self.admit(batch).await;
         let next = batch.records.first().map_or(batch.end, |(offset, _)| *offset);
         let mut rejected = Vec::new();
@@ -314,6 +315,9 @@ impl TableWriter {
                     let has_marks = event.has_complete_log && self.claim.is_some();
                     if let Some(shape) = shape.as_ref().filter(|_| event.operation == Operation::Delete && !has_marks) {
                         shape.ties.warn_of_cascades(&shape.table, event.partition());
+                    }
+                    if let Some(shape) = shape.as_ref().filter(|_| event.has_complete_log) {
+                        shape.ties.warn_of_second_key(&shape.table);
                     }
                     self.remember(event.signature(), shape.clone());
                     shape
