@@ -196,25 +196,25 @@ def held_orphan_becomes_a_dead_letter_without_a_restart(bench: Bench) -> None:
 def bulk_delete_gets_the_updates_of_its_children_behind_it(bench: Bench) -> None:
     """More deletes wait than one attempt usually postpones."""
     bosses = range(1, 1051)
-    bench.sql("create table staff (id int primary key, parent int, foreign key (parent) references staff (id) on delete set null)")
-    _send_transactions(bench, "staff", [
+    bench.sql("create table clerks (id int primary key, parent int, foreign key (parent) references clerks (id) on delete set null)")
+    _send_transactions(bench, "clerks", [
         [*((None, (key, None)) for key in bosses), *((None, (-key, key)) for key in bosses)],
         [*(((key, None), None) for key in bosses), *(((-key, key), (-key, None)) for key in bosses)]], "postgresql")
-    bench.sink("staff", UPSERT)
-    bench.wait_for_rows("select count(*), count(parent), max(id) from staff", [(len(bosses), 0, -1)])
+    bench.sink("clerks", UPSERT)
+    bench.wait_for_rows("select count(*), count(parent), max(id) from clerks", [(len(bosses), 0, -1)])
 
 
 def replica_role_copies_tables_that_refer_to_each_other(bench: Bench) -> None:
     if not bench.is_postgres:
         return
-    bench.sql("create table teams (id int primary key, parent int not null)")
-    bench.sql("create table leads (id int primary key, parent int not null references teams on delete cascade)")
-    bench.sql("alter table teams add foreign key (parent) references leads")
-    send(bench, "teams", (None, (1, 7)), (None, (2, 7)), ((2, 7), None))
-    send(bench, "leads", (None, (7, 2)), ((7, 2), (7, 1)))
-    for table in ("teams", "leads"):
+    bench.sql("create table crews (id int primary key, parent int not null)")
+    bench.sql("create table chiefs (id int primary key, parent int not null references crews on delete cascade)")
+    bench.sql("alter table crews add foreign key (parent) references chiefs")
+    send(bench, "crews", (None, (1, 7)), (None, (2, 7)), ((2, 7), None))
+    send(bench, "chiefs", (None, (7, 2)), ((7, 2), (7, 1)))
+    for table in ("crews", "chiefs"):
         bench.sink(table, UPSERT | {"connection.options": "-c session_replication_role=replica"})
-    bench.wait_for_rows("select * from teams union all select * from leads order by id", [(1, 7), (7, 1)])
+    bench.wait_for_rows("select * from crews union all select * from chiefs order by id", [(1, 7), (7, 1)])
 
 
 STORIES = [

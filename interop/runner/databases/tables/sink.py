@@ -138,12 +138,12 @@ def row_whose_parent_never_comes_is_bad(bench: Bench) -> None:
     bench.send("orphans", (4, struct(parent=2)))
     bench.sink("orphans", settings | dead_letters(f"{bench.prefix}orphaned"))
     bench.wait_for_rows("select id from orphans order by id", [(1,), (2,), (4,)])
-    assert len(bench.values("orphaned")) == 1, bench.values("orphaned")
+    assert len(bench.wait_for_values("orphaned", 1)) == 1, bench.values("orphaned")
     # A restart for each of these orphans would take more than ten minutes.
     for number in range(10, 34, 2):
         bench.send("orphans", (number, struct(parent=9)), (number + 1, struct(parent=1)))
         bench.wait_for_rows("select max(id) from orphans", [(number + 1,)])
-    assert len(bench.values("orphaned")) == 13, bench.values("orphaned")
+    assert len(bench.wait_for_values("orphaned", 13)) == 13, bench.values("orphaned")
 
 
 def partitions_that_share_a_transaction_keep_their_own_fate(bench: Bench) -> None:

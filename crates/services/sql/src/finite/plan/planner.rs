@@ -249,7 +249,7 @@ impl<'a> FinitePlanner<'a> {
         let types: Arc<[SqlType]> = (0..columns.len()).map(|at| widened(&parts[0].1, at).of).collect();
         let parts = Vec::from_iter(parts.into_iter().map(|(operator, query)| {
             let values = Vec::from_iter((0..columns.len()).map(|at| widened(&query, at)));
-            (operator, query.rows.with_values(values.into_iter()))
+            (operator, query.rows.with_values(values))
         }));
         columns.iter_mut().zip(types.iter()).for_each(|(column, of)| column.of = of.clone());
         let rows = RowOperator::Combine(parts, types);
