@@ -16,9 +16,6 @@ use crate::stored::StoredQuery;
 use crate::types::{SqlType, TimeRules};
 use ottla_client::data::Part;
 
-/// The functions that make the usual keys of groups, which have no microseconds.
-const WHOLE_TIMES: [&str; 3] = ["DATE_TRUNC", "DATE_BIN", "FROM_UNIXTIME"];
-
 impl<'a> Definer<'a> {
     /// Returns what `define` gives with exact times, or else with earlier rules. An existing result or state may fit only those.
     pub(super) fn or_earlier_times<T>(
@@ -90,31 +87,20 @@ impl<'a> Definer<'a> {
 }
 
 impl StoredQuery {
-    /// Returns whether the key of a view counts whole ms, although its times may have a fraction.
-    pub(super) fn key_may_lose_micros(&self) -> bool {
-        let PartLayout { encoding, columns } = &self.target.key;
-        !encoding.format.has_fractions()
-            && columns.iter().any(|(_, of)| of.contains(SqlType::is_fractional))
-            && self.sources.iter().any(has_open_times)
-    }
-
     /// Returns a warning if the result drops microseconds that its times may have.
     pub(crate) fn precision_warning(&self) -> Option<String> {
         let plan = self.unfitted_plan().ok();
         let keys = plan.iter().flat_map(|it| &it.grouping).flat_map(|it| &it.keys);
-        let is_rounded = |key: &Expression| key.site().is_some_and(|site| WHOLE_TIMES.contains(&site.function.name));
-        let rounded = Vec::from_iter(keys.map(is_rounded));
+        let rounded = Vec::from_iter(keys.map(Expression::is_rounded_time));
         let keys = self.target.key.columns.iter().enumerate().filter(|(at, _)| rounded.get(*at) != Some(&true));
         // A schema with microseconds has ms only for a time that has no more.
-        let values = self.target.value.columns.iter().filter(|_| !counts_micros(&self.target));
+        let may_drop = !counts_micros(&self.target) && !self.target.value.encoding.format.has_fractions();
+        let values = self.target.value.columns.iter().filter(|_| may_drop);
         let mut columns = values.map(|it| ("VALUE", it)).chain(keys.map(|(_, it)| ("KEY", it)));
         let (part, (column, _)) = columns.find(|(_, (_, of))| of.contains(SqlType::has_whole_ms))?;
-        let is_finer = self.sources.iter().any(|it| counts_micros(it) || has_open_times(it))
+        let is_finer = self.sources.iter().any(|it| counts_micros(it) || open_times(it).next().is_some())
             || plan.is_some_and(|plan| plan.has_part(&|it| it.of.counts_micros() && it.constant().is_none()));
-        // A query with earlier rules has ms in JSON too.
-        let is_of_format =
-            self.times() == TimeRules::Exact || self.view.is_some() && !self.target.key.encoding.format.has_fractions();
-        (is_finer && is_of_format).then(|| {
+        (is_finer && self.times() == TimeRules::Exact).then(|| {
             format!("The column {column} is written in milliseconds, so it drops the microseconds of a time. {part}_FORMAT='JSON' keeps them.")
         })
     }
@@ -124,12 +110,14 @@ fn has_times(layout: &PartLayout) -> bool {
     layout.columns.iter().any(|(_, of)| of.contains(SqlType::counts_ms))
 }
 
-/// Returns whether a source has times whose precision is unknown. Of the declared times, only those in Avro have a schema to show it.
-fn has_open_times(source: &Relation) -> bool {
-    let format = source.value.encoding.format;
-    let is_known = format == RecordFormat::Avro || format.has_named_types() && source.is_undeclared();
+/// Returns the columns with times whose precision is unknown. Of the declared times, only those in Avro have a schema to show it.
+pub(super) fn open_times(source: &Relation) -> impl Iterator<Item = &String> {
+    let is_known = |format: RecordFormat| {
+        matches!(format, RecordFormat::Avro | RecordFormat::Kafka) || format.has_named_types() && source.is_undeclared()
+    };
+    let parts = [&source.key, &source.value].into_iter().filter(move |part| !is_known(part.encoding.format));
     let is_open = |of: &SqlType| of.has_whole_ms() || of.is_fractional();
-    !is_known && source.value.columns.iter().any(|(_, of)| of.contains(is_open))
+    parts.flat_map(|part| &part.columns).filter(move |(_, of)| of.contains(is_open)).map(|(name, _)| name)
 }
 
 fn has_whole_ms(relation: &Relation) -> bool {

@@ -11,7 +11,7 @@ use crate::settings::{ERRORS_AS_NULL, NULLS, TASKS, TOPIC_PREFIX};
 use crate::stored::{StoredQuery, ViewDefinition};
 use crate::syntax::tree::{CreateRelation, Identifier, RelationKind, Select, StatementTree};
 use crate::syntax::{Statement, parse};
-use crate::types::{SqlType, TimeRules};
+use crate::types::SqlType;
 use crate::view::{PackedPlan, StoredPlan};
 use ottla_client::data::Part;
 use std::collections::BTreeSet;
@@ -73,11 +73,7 @@ impl Definer<'_> {
     }
 
     pub(super) fn view(&self, request: &ViewRequest<'_>) -> Checked<Definition> {
-        let definition = self.or_earlier_times(request.old, |definer| definer.define_view(request))?;
-        // Two groups must not share the bytes of a key, so the view reads its declared times in the ms that its key holds.
-        let is_cut = definition.entry.query.as_ref().is_some_and(StoredQuery::key_may_lose_micros);
-        let cut = is_cut.then(|| Definer { times: TimeRules::Cut, ..*self }.define_view(request).ok());
-        Ok(cut.flatten().unwrap_or(definition))
+        self.or_earlier_times(request.old, |definer| definer.define_view(request))
     }
 
     fn define_view(&self, request: &ViewRequest<'_>) -> Checked<Definition> {
@@ -97,8 +93,7 @@ impl Definer<'_> {
         let before = before.map(|(_, view)| view);
         let relation_of =
             |it: &PlannedView| definer.view_relation(create, &it.plan, &it.sources, before.map(|view| &view.target));
-        let planned =
-            definer.plan_view(statement, select, |it| relation_of(it).is_ok_and(|it| holds_fractions(&it)))?;
+        let planned = definer.plan_view(statement, select, |it| relation_of(it).ok())?;
         let mut target = relation_of(&planned)?;
         let PlannedView { plan, sources, .. } = planned;
         if before.is_some_and(|before| before.times() != self.times && changes_units(&before.target, &target)) {
@@ -260,12 +255,6 @@ impl Definer<'_> {
         let is_view = statement.is_ok_and(|statement| StoredPlan::of(&statement).is_ok());
         if is_view { error.with_sentence("CREATE MATERIALIZED VIEW can store this query as it is") } else { error }
     }
-}
-
-/// Returns whether each column can have a fraction that its type does not announce.
-fn holds_fractions(view: &Relation) -> bool {
-    let is_open = |(_, of): &(String, SqlType)| of.contains(SqlType::has_any_scale);
-    [&view.key, &view.value].iter().all(|it| it.encoding.format.has_fractions() || !it.columns.iter().any(is_open))
 }
 
 /// A schema with ms drops the microseconds of a value. Two keys would become one in that way, so such a row fails instead.

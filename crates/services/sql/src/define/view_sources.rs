@@ -2,8 +2,12 @@
 //!
 //! A `SELECT` that meets a fraction in an integer of plain JSON begins again with a `DOUBLE`. A view cannot, because its first records
 //! may be gone. So it has each such field as a [`SqlType::InferredInteger`], whose state also holds fractions.
+//!
+//! A declared time may have microseconds, which a schema with ms drops. Two keys would then share their bytes. So a column that
+//! becomes such a key is read in ms.
 
 use super::definer::Definer;
+use super::times::open_times;
 use crate::catalog::Relation;
 use crate::error::{Checked, Span};
 use crate::expression::NameUses;
@@ -23,46 +27,71 @@ pub(super) struct PlannedView {
     uses: NameUses,
 }
 
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct SourceColumn {
+    topic: String,
+    name: String,
+}
+
 /// An integer in a topic with plain JSON.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct IntegerField {
-    topic: String,
-    column: String,
+    column: SourceColumn,
     /// The position among the integers within that column.
     position: usize,
 }
 
 impl Definer<'_> {
-    /// `holds_fractions` returns whether the topic of the view can have a fraction in a `BIGINT`.
+    /// `target` returns the result that a plan would have, or None if the view cannot have one.
     pub(super) fn plan_view(
         &self,
         statement: &Statement<'_>,
         select: &Select,
-        holds_fractions: impl Fn(&PlannedView) -> bool,
+        target: impl Fn(&PlannedView) -> Option<Relation>,
     ) -> Checked<PlannedView> {
         let obstacle = |view: &PlannedView| {
             let division = view.uses.divides_inferred.then_some("divides it by an integer");
-            division.or_else(|| (!holds_fractions(view)).then_some("writes it with a schema"))
+            division
+                .or_else(|| target(view).is_none_or(|it| !holds_fractions(&it)).then_some("writes it with a schema"))
         };
-        let mut view = self.planned(select, &|_| true)?;
+        let unheld_keys = |view: &PlannedView| target(view).map_or(0, |it| unheld_key_times(&it));
+        let mut view = self.planned(select, &|_| true, &BTreeSet::new())?;
+        // Each field is tried alone, so that it does not keep the fractions of all others out.
         let mut whole = BTreeMap::new();
-        // One field must not keep the fractions of all others out.
         for field in obstacle(&view).map(|_| inferred_integers(&view)).unwrap_or_default() {
-            whole.extend(obstacle(&self.planned(select, &|own| *own == field)?).map(|why| (field, why)));
+            whole.extend(
+                obstacle(&self.planned(select, &|own| *own == field, &BTreeSet::new())?).map(|why| (field, why)),
+            );
         }
-        if !whole.is_empty() {
-            view = self.planned(select, &|field| !whole.contains_key(field))?;
+        let is_widened = |field: &IntegerField| !whole.contains_key(field);
+        let mut cut = BTreeSet::new();
+        let unheld = unheld_keys(&view);
+        for column in used_open_times(&view).into_iter().filter(|_| unheld > 0) {
+            if unheld_keys(&self.planned(select, &is_widened, &BTreeSet::from([column.clone()]))?) < unheld {
+                cut.insert(column);
+            }
         }
-        let of_integers = BTreeSet::from_iter(whole.iter().map(|(IntegerField { topic, column, .. }, why)| {
-            format!("The first fraction in {column} of {topic} stops the view, because it {why}. If one can occur, cast it to DOUBLE or DECIMAL.")
+        if !whole.is_empty() || !cut.is_empty() {
+            view = self.planned(select, &is_widened, &cut)?;
+        }
+        let of_integers = BTreeSet::from_iter(whole.iter().map(|(IntegerField { column: SourceColumn { topic, name }, .. }, why)| {
+            format!("The first fraction in {name} of {topic} stops the view, because it {why}. If one can occur, cast it to DOUBLE or DECIMAL.")
         }));
+        let of_times = cut.iter().map(|SourceColumn { topic, name }| {
+            format!("The view reads {name} of {topic} in milliseconds, because its key has no microseconds. FORMAT='JSON' keeps them.")
+        });
         let of_nulls = self.null_warnings(statement, &view);
-        view.plan.warnings.extend(of_integers.into_iter().chain(of_nulls));
+        view.plan.warnings.extend(of_integers.into_iter().chain(of_times).chain(of_nulls));
         Ok(view)
     }
 
-    /// `is_widened` returns whether an integer of plain JSON may get a fraction.
-    fn planned(&self, select: &Select, is_widened: &dyn Fn(&IntegerField) -> bool) -> Checked<PlannedView> {
+    /// `is_widened` returns whether an integer of plain JSON may get a fraction. The times in the columns `cut` lose theirs.
+    fn planned(
+        &self,
+        select: &Select,
+        is_widened: &dyn Fn(&IntegerField) -> bool,
+        cut: &BTreeSet<SourceColumn>,
+    ) -> Checked<PlannedView> {
         let is_exact = self.times == TimeRules::Exact;
         let adapt = move |mut relation: Relation| {
             let is_undeclared = relation.is_undeclared();
@@ -77,6 +106,12 @@ impl Definer<'_> {
             relation.value.map_types(|of| of.with_leaves(&adapted));
             if !is_undeclared {
                 self.add_schema_times(&mut relation);
+            }
+            let Relation { topic, key, value, .. } = &mut relation;
+            for (name, of) in key.columns.iter_mut().chain(&mut value.columns) {
+                if cut.iter().any(|it| it.topic == *topic && it.name == *name) {
+                    *of = of.cut();
+                }
             }
             relation
         };
@@ -116,10 +151,12 @@ fn has_field(of: &SqlType, name: &str) -> bool {
 
 /// Gives each integer of a topic's plain JSON the type with or without fractions.
 fn map_integers(Relation { topic, value, .. }: &mut Relation, is_widened: &dyn Fn(&IntegerField) -> bool) {
-    for (column, of) in &mut value.columns {
+    for (name, of) in &mut value.columns {
         let next = Cell::new(0);
-        let field =
-            || IntegerField { topic: topic.clone(), column: column.clone(), position: next.replace(next.get() + 1) };
+        let field = || IntegerField {
+            column: SourceColumn { topic: topic.clone(), name: name.clone() },
+            position: next.replace(next.get() + 1),
+        };
         *of = of.with_leaves(&|leaf| match leaf {
             SqlType::BigInt | SqlType::InferredInteger if is_widened(&field()) => SqlType::InferredInteger,
             other => other.clone(),
@@ -131,7 +168,27 @@ fn map_integers(Relation { topic, value, .. }: &mut Relation, is_widened: &dyn F
 fn inferred_integers(view: &PlannedView) -> BTreeSet<IntegerField> {
     let fields = RefCell::new(BTreeSet::new());
     for (.., source) in view.sources.iter().filter(|(.., it)| it.is_inferred()) {
-        map_integers(&mut source.clone(), &|it| view.uses.has(&it.column) && fields.borrow_mut().insert(it.clone()));
+        map_integers(&mut source.clone(), &|it| {
+            view.uses.has(&it.column.name) && fields.borrow_mut().insert(it.clone())
+        });
     }
     fields.into_inner()
+}
+
+fn used_open_times(view: &PlannedView) -> BTreeSet<SourceColumn> {
+    let columns = view.sources.iter().flat_map(|(.., source)| open_times(source).map(move |name| (source, name)));
+    let used = columns.filter(|(_, name)| view.uses.has(name));
+    used.map(|(source, name)| SourceColumn { topic: source.topic.clone(), name: name.clone() }).collect()
+}
+
+/// Counts the key columns whose times may have a fraction that the key, or its copy in the value, does not hold.
+fn unheld_key_times(Relation { key, value, .. }: &Relation) -> usize {
+    let is_held = key.encoding.format.has_fractions() && value.encoding.format.has_fractions();
+    key.columns.iter().filter(|(_, of)| !is_held && of.contains(SqlType::is_fractional)).count()
+}
+
+/// Returns whether each column can have a fraction that its type does not announce.
+fn holds_fractions(view: &Relation) -> bool {
+    let is_open = |(_, of): &(String, SqlType)| of.contains(SqlType::has_any_scale);
+    [&view.key, &view.value].iter().all(|it| it.encoding.format.has_fractions() || !it.columns.iter().any(is_open))
 }

@@ -120,7 +120,9 @@ impl<'a> Binder<'a> {
         if self.rules.reads_only_ms() {
             bound.cut_to_ms();
         }
-        Ok(Expression { span: term.span, of: self.rules.computed_as(bound.of), ..bound })
+        let is_uncut = self.rules.times == TimeRules::Exact && bound.is_rounded_time();
+        let of = self.rules.computed_as(if is_uncut { bound.of.uncut() } else { bound.of });
+        Ok(Expression { span: term.span, of, ..bound })
     }
 
     /// Binds the `-x` of `SELECT ALL -x`, where the parser cannot know whether a source has a column `ALL`.

@@ -7,6 +7,16 @@ use super::{Expression, Operator};
 use crate::types::{SqlType, parse_as};
 use ottla_connector::Value;
 
+/// The functions that make the usual keys of groups, which have no microseconds.
+const WHOLE_TIMES: [&str; 3] = ["DATE_TRUNC", "DATE_BIN", "FROM_UNIXTIME"];
+
+impl Expression {
+    /// Returns whether its result has no microseconds to lose.
+    pub(crate) fn is_rounded_time(&self) -> bool {
+        self.site().is_some_and(|site| WHOLE_TIMES.contains(&site.function.name))
+    }
+}
+
 /// Gives a literal time without microseconds the type of a cut time beside it. Otherwise a default, as in `COALESCE`, would make
 /// a stored time differ from its original.
 pub(super) fn cut_whole_literals(operands: &mut [&mut Expression]) {

@@ -245,18 +245,36 @@ fn time_equals_its_copy_in_the_result_of_an_earlier_release() {
 }
 
 #[test]
-fn view_whose_key_has_ms_groups_by_ms_with_a_warning() {
-    for format in ["AVRO", "JSON_SR", "CONNECT_JSON"] {
+fn view_whose_key_has_ms_reads_only_that_column_in_ms_and_says_so() {
+    for options in
+        ["FORMAT='AVRO'", "FORMAT='JSON_SR'", "FORMAT='CONNECT_JSON'", "VALUE_FORMAT='AVRO'", "KEY_FORMAT='PROTOBUF'"]
+    {
         let mut bench = readings();
-        let create = format!(
-            "CREATE MATERIALIZED VIEW v WITH (FORMAT='{format}') AS SELECT x, COUNT(*) AS n FROM declared GROUP BY x"
-        );
-        assert!(defined(&bench, TimeRules::Exact, &create).precision_warning().is_some(), "{format}");
+        let view = |name, select| format!("CREATE MATERIALIZED VIEW {name} WITH ({options}) AS {select}");
+        let by_time = view("v", "SELECT y, COUNT(DISTINCT x) AS n FROM declared GROUP BY y");
+        let by_hour =
+            view("w", "SELECT DATE_TRUNC('hour', x) AS hour, COUNT(DISTINCT x) AS n FROM declared GROUP BY 1");
+        let warnings = |text| defined(&bench, TimeRules::Exact, text).view_plan(ViewClock::default()).unwrap().warnings;
+        let warns = [&by_time, &by_hour].map(|text| warnings(text).concat().contains("in milliseconds"));
 
-        bench.run_all(&create);
+        bench.run_all(&format!("{by_time}; {by_hour}"));
 
-        assert_eq!(bench.shown("SELECT * FROM v"), "2026-01-01T00:00:00.123|3", "{format}");
+        assert_eq!(warns, [true, false], "{options}");
+        assert_eq!(bench.shown("SELECT * FROM v"), "2026-01-01T00:00:00.123|3", "{options}");
+        assert_eq!(bench.shown("SELECT * FROM w"), "2026-01-01T00:00:00.000|3", "{options}");
     }
+}
+
+#[test]
+fn view_with_a_schema_takes_a_declared_key_with_microseconds() {
+    let mut bench = TestBench::default();
+    bench.run_all(
+        "CREATE STREAM a (at TIMESTAMP KEY, n INT) WITH (FORMAT='JSON');
+         INSERT INTO a VALUES ('2026-01-01T00:00:00.000100', 1), ('2026-01-01T00:00:00.000200', 2);
+         CREATE MATERIALIZED VIEW v WITH (FORMAT='AVRO') AS SELECT at, SUM(n) AS n FROM a GROUP BY at",
+    );
+
+    assert_eq!(bench.shown("SELECT * FROM v"), "2026-01-01T00:00:00.000|3");
 }
 
 #[test]

@@ -6,8 +6,8 @@ pub(crate) enum TimeRules {
     /// A stored query reads all times in ms, and a comparison never drops a fraction. `TO_TIMESTAMP` rounds to a ms. Each 24 hours
     /// of an interval are a day. An inferred text with a time after [`COARSE_MS_MAX`] is compared as a text.
     Coarse,
-    /// Declared and stored columns have ms, and the time of a row is cut to its ms for a comparison with one. A new view gets these
-    /// rules only if the format of its key has no microseconds.
+    /// Declared and stored columns have ms, and the time of a row is cut to its ms for a comparison with one. A query has these
+    /// rules only if it has had them since its creation.
     Cut,
     /// Each time keeps its microseconds, so no comparison needs a rule of its own.
     #[default]
