@@ -66,13 +66,16 @@ fn lines(active: &BTreeSet<Activity>) -> Vec<String> {
     active.iter().map(ToString::to_string).collect()
 }
 
-/// Repeats a question to the source while its errors may pass.
+/// Repeats a request to the source while its errors are retriable. The time counts from the first failure, because that request may
+/// have taken long, or the command may have been suspended.
 fn patiently<T>(job: &Job, ask: impl Fn() -> Result<T, RequestError>) -> Result<T, Failure> {
-    let begun = Instant::now();
+    let mut failed_at = None;
     let mut waiting = Waiting::default();
     loop {
         match ask() {
-            Err(error) if error.may_pass() && begun.elapsed() < FAILURE_PATIENCE => {
+            Err(error)
+                if error.may_pass() && failed_at.get_or_insert_with(Instant::now).elapsed() < FAILURE_PATIENCE =>
+            {
                 waiting.tell(job, &[format!("The source fails a request, which is repeated: {error}.")]);
             }
             answer => return answer.map_err(|error| of_source(&error)),
