@@ -236,11 +236,13 @@ impl ChangeReader {
 }
 
 /// Returns whether an event has a field that the table has lost, between the same neighbours as a column that the event lacks.
+/// Added columns follow renamed ones, so each lost field can explain only one of the first new columns there.
 fn has_other_name(table: &CapturedTable, column: &str, names: &[&str]) -> bool {
-    let neighbour =
-        table.columns.iter().take_while(|own| *own != column).filter(|own| names.contains(&own.as_str())).last();
+    let before = Vec::from_iter(table.columns.iter().map(String::as_str).take_while(|own| *own != column));
+    let earlier_new = before.iter().rev().take_while(|own| !names.contains(own)).count();
+    let neighbour = before[..before.len() - earlier_new].last();
     let next = neighbour.and_then(|own| names.iter().position(|name| name == own)).map_or(0, |at| at + 1);
-    names.get(next).is_some_and(|name| table.columns.iter().all(|own| own != name))
+    names[next..].iter().take_while(|name| table.columns.iter().all(|own| own != *name)).count() > earlier_new
 }
 
 /// A view of an earlier release has the bytes of Connect's JSON as its keys, and those begin with their schema.

@@ -395,3 +395,14 @@ fn older_row_has_null_in_an_added_column_and_an_unknown_value_in_a_renamed_one()
     assert!(topic.select(renamed).starts_with("1|NULL, 2|2, A row of t has a NULL that may be wrong"));
     assert!(topic.rows(&mut topic.view(renamed)).starts_with("2|2, its last change is older than the column count"));
 }
+
+#[test]
+fn column_that_is_added_behind_a_renamed_one_is_null_in_older_rows() {
+    let mut topic = CapturedTopic::new();
+    topic.change("c", &json!([1, 1, "a"]));
+    topic.columns[2].0 = "text";
+    topic.columns.push(("note", "string"));
+    topic.change("c", &json!([2, 2, "b", "new"]));
+
+    assert_eq!(topic.both("SELECT id, note FROM t AS OF NOW"), "1|NULL, 2|new");
+}
