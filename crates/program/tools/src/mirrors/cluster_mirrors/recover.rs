@@ -34,7 +34,7 @@ pub(super) fn run(target: &mut Target, name: &str, selected: &Patterns) -> Resul
     removals.iter().for_each(output::line);
     target.set_for_topics(&failed, RECOVER, "true")?;
     let has_begun = |now: &MirrorView, old: &TopicView| {
-        now.topics.iter().all(|new| new.name != old.name || new.settings.recover_epoch != old.settings.recover_epoch)
+        now.topics.iter().all(|new| new.name != old.name || is_recovering(old, new))
     };
     let is_over = |now: &MirrorView| failed.iter().all(|old| has_begun(now, old)) && is_reported(now);
     let after = target.view_until(name, selected, REPORTED_WITHIN, &is_over)?;
@@ -42,6 +42,13 @@ pub(super) fn run(target: &mut Target, name: &str, selected: &Patterns) -> Resul
     ended(&after)?;
     output::line(format_args!("Recovered {}.", words::topics(failed)));
     Ok(())
+}
+
+/// The settings and the leader epochs may come from different brokers. So an earlier report can look current beside new settings.
+fn is_recovering(old: &TopicView, new: &TopicView) -> bool {
+    let epoch = new.settings.recover_epoch.filter(|epoch| Some(*epoch) != old.settings.recover_epoch);
+    let mut reports = new.partitions.iter().filter_map(PartitionView::report);
+    epoch.is_some_and(|epoch| reports.all(|report| report.leader_epoch >= epoch.0))
 }
 
 fn ended(view: &MirrorView) -> Result<(), Failure> {
