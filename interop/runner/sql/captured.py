@@ -53,6 +53,7 @@ class CapturedStory:
     def _create(self) -> None:
         self.database.sql(f"{TABLES}; {ROWS.format(1, 6)}")
         self.site.create_topic(TOPIC, self.partitions)
+        self.site.create_topic("shop.public.signals", 1)
         self.site.workers[0].configure("source", self.source)
         self._until_copied()
         warnings = "".join(self._define(view, select) for view, select in VIEWS.items())

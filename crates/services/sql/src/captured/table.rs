@@ -95,18 +95,12 @@ impl TableHistory {
                 self.has_changed = true;
             }
             (Ordering::Greater, TableChange::Put { key, mut fields, link }) => {
-                let former = match link {
-                    Some(link) => {
-                        fields
-                            .iter_mut()
-                            .filter(|it| is_unchanged(it))
-                            .for_each(|it| UnknownValue::await_link(it, &link));
-                        take_over(&key, link, rows)?
-                    }
-                    None if fields.iter().any(is_unchanged) => rows.get(&key)?.map(|(_, former)| former),
-                    None => None,
-                };
-                fill(&mut fields, former.unwrap_or_default());
+                if let Some(link) = link {
+                    fields.iter_mut().filter(|it| is_unchanged(it)).for_each(|it| UnknownValue::await_link(it, &link));
+                    take_over(&key, &mut fields, link, rows)?;
+                } else if fields.iter().any(is_unchanged) {
+                    fill(&mut fields, stored_fields(&key, rows)?);
+                }
                 rows.set(key, position, Some(fields))?;
             }
         }
@@ -137,27 +131,43 @@ fn arrival(link: Value) -> Vec<Value> {
     vec![link, Value::Boolean(true)]
 }
 
+/// Returns the changed key whose old row has the values that these fields lack. Each change of the key marks all of them anew.
+fn awaited_link(fields: &[Value]) -> Option<Value> {
+    fields.iter().find_map(|field| UnknownValue::of(field)?.link.cloned())
+}
+
+fn stored_fields<R: CapturedRows>(key: &[Value], rows: &mut R) -> Result<Vec<Value>, R::Error> {
+    Ok(rows.get(key)?.map(|(_, fields)| fields).unwrap_or_default())
+}
+
 /// Passes the values of a row that leaves its key on to the new key.
 fn hand_over<R: CapturedRows>(old_key: &[Value], link: Value, rows: &mut R) -> Result<(), R::Error> {
-    let former = rows.get(old_key)?.map(|(_, former)| former).unwrap_or_default();
+    let former = stored_fields(old_key, rows)?;
+    // The row still awaits values from its key before this one. It asks for them again at its new key.
+    if let Some(earlier) = awaited_link(&former) {
+        rows.swap_note(arrival(earlier), None)?;
+    }
     let Some(new_key) = rows.swap_note(arrival(link.clone()), None)? else {
         return rows.swap_note(departure(link), Some(former)).map(drop);
     };
-    let Some((position, mut fields)) = rows.get(&new_key)? else { return Ok(()) };
-    // The row may have left the new key meanwhile, and another row may have taken that.
-    let awaits = |field: &Value| UnknownValue::of(field).is_some_and(|unknown| unknown.link == Some(&link));
-    let awaited =
-        fields.iter().zip(former).map(|(own, former)| if awaits(own) { former } else { own.clone() }).collect();
-    fill(&mut fields, awaited);
+    let awaiting = rows.get(&new_key)?.filter(|(_, fields)| awaited_link(fields).as_ref() == Some(&link));
+    let Some((position, mut fields)) = awaiting else { return Ok(()) };
+    rows.swap_note(departure(link.clone()), Some(former))?;
+    take_over(&new_key, &mut fields, link, rows)?;
     rows.set(new_key, position, Some(fields))
 }
 
-/// Returns the row that has left its key for this one.
-fn take_over<R: CapturedRows>(new_key: &[Value], link: Value, rows: &mut R) -> Result<Option<Vec<Value>>, R::Error> {
-    match rows.swap_note(departure(link.clone()), None)? {
-        None => rows.swap_note(arrival(link), Some(new_key.to_vec())).map(|_| None),
-        // A source repeats its last events after a crash, and then the row has its new key already.
-        Some(former) if former.is_empty() => Ok(rows.get(new_key)?.map(|(_, own)| own)),
-        former => Ok(former),
+/// Fills a row from the row that has left its key for this one, and from those before it. Leaves a note for the first that is unread.
+fn take_over<R: CapturedRows>(key: &[Value], fields: &mut [Value], link: Value, rows: &mut R) -> Result<(), R::Error> {
+    let mut next = Some(link);
+    while let Some(link) = next {
+        match rows.swap_note(departure(link.clone()), None)? {
+            None => return rows.swap_note(arrival(link), Some(key.to_vec())).map(drop),
+            // A source repeats its last events after a crash, and then the row has its new key already.
+            Some(former) if former.is_empty() => fill(fields, stored_fields(key, rows)?),
+            Some(former) => fill(fields, former),
+        }
+        next = awaited_link(fields).filter(|earlier| *earlier != link);
     }
+    Ok(())
 }

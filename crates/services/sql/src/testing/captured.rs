@@ -246,20 +246,26 @@ fn large_value_follows_a_changed_key_whichever_partition_is_read_first() {
 }
 
 #[test]
-fn row_that_takes_a_vacated_key_gets_no_large_value_of_its_former_row() {
-    let mut topic = CapturedTopic::new();
-    let [leaves, arrives] = [("d", "__debezium.newkey"), ("c", "__debezium.oldkey")];
-    topic.change("c", &json!([1, 0, LARGE]));
-    topic.change("c", &json!([4, 0, "a large value of another row"]));
-    // The keys change from 1 to 2, from 2 to 3, and from 4 to 2. The partition of 2 and 3 is read first.
-    for (lsn, (op, header), id) in
-        [(7, arrives, 2), (8, leaves, 2), (8, arrives, 3), (9, arrives, 2), (7, leaves, 1), (9, leaves, 4)]
-    {
-        (topic.partition, topic.lsn) = (i32::from(matches!(id, 2 | 3)), Some(lsn));
-        topic.send(op, &json!([id, 0, UNCHANGED]), Some(header));
-    }
+fn large_values_follow_a_chain_of_keys_in_each_order_of_the_partitions() {
+    const OTHER: &str = "a large value of another row";
+    // The keys change from 1 to 2, from 2 to 3, and from 4 to 2. Each key has its own partition.
+    let events = |id| match id {
+        1 => vec![("c", 1, LARGE), ("d", 7, UNCHANGED)],
+        2 => vec![("c", 7, UNCHANGED), ("d", 8, UNCHANGED), ("c", 9, UNCHANGED)],
+        3 => vec![("c", 8, UNCHANGED)],
+        _ => vec![("c", 2, OTHER), ("d", 9, UNCHANGED)],
+    };
+    let orders = (0..256).map(|it| [0, 2, 4, 6].map(|shift| 1 + (it >> shift) % 4));
+    for order in orders.filter(|order| (1..=4).all(|id| order.contains(&id))) {
+        let mut topic = CapturedTopic::new();
+        for (id, (op, lsn, body)) in order.into_iter().flat_map(|id| events(id).into_iter().map(move |it| (id, it))) {
+            (topic.partition, topic.lsn) = (id, Some(lsn));
+            let header = if op == "d" { "__debezium.newkey" } else { "__debezium.oldkey" };
+            topic.send(op, &json!([id, 0, body]), (body == UNCHANGED).then_some(header));
+        }
 
-    assert_eq!(topic.both("SELECT body FROM t AS OF NOW WHERE id = 2"), "a large value of another row");
+        assert_eq!(topic.both("SELECT id, body FROM t AS OF NOW"), format!("2|{OTHER}, 3|{LARGE}"), "{order:?}");
+    }
 }
 
 #[test]
