@@ -49,7 +49,7 @@ class SlowViewStory:
         select = "SELECT device, COUNT(*) AS n FROM beats GROUP BY 1"
         site.sql(f"CREATE MATERIALIZED VIEW counts AS {select}")
         site.tool("topics", "--delete", "--topic", "COUNTS")
-        until("a client creates the topic again", lambda: not site.producer().list_topics("COUNTS", 10).topics["COUNTS"].error)
+        site.create_topic("COUNTS")
         site.until_rows("SELECT * FROM counts", site.rows(select))
         contains(site.tool("configs", "--describe", "--topic", "COUNTS"), "cleanup.policy=compact")
 
