@@ -15,4 +15,4 @@ class FileRecord(NamedTuple):
 
 def file_records(file: pathlib.Path) -> list[FileRecord]:
     found = filter(None, map(RECORD.search, file.read_text().strip().split("\n\n")))
-    return [FileRecord(it["head"], it["sql"], (it["lines"] or "").strip().splitlines(), "skipif duckdb\n" in it.string[:it.start()]) for it in found]
+    return [FileRecord(it["head"], it["sql"], (it["lines"] or "").splitlines(), "skipif duckdb\n" in it.string[:it.start()]) for it in found]
