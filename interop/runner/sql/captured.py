@@ -45,7 +45,7 @@ class CapturedStory:
 
     def run(self) -> None:
         for step in (self._create, self._large_values, self._changed_keys, self._wider_key, self._truncate, self._unused_columns,
-                     self._added_columns, self._renamed_column, self._dropped_column, self._other_primary_key):
+                     self._added_columns, self._renamed_column, self._reused_name, self._dropped_column, self._other_primary_key):
             step()
             self._until_equal()
             print(f"     {step.__name__.strip('_')}: equal", flush=True)
@@ -107,6 +107,12 @@ class CapturedStory:
         self._until_stopped("totals", "no longer has the column cents")
         self._define("totals", VIEWS["totals"].replace("(cents)", "(amount)"))
         self._snapshot_for("totals")
+
+    def _reused_name(self) -> None:
+        self.database.sql("ALTER TABLE tickets DROP amount; ALTER TABLE tickets ADD amount int; UPDATE tickets SET amount = 8 WHERE id = 8")
+        self._until_stopped("totals", "may have got the name amount")
+        self._snapshot()
+        self.site.sql("REFRESH MATERIALIZED VIEW totals")
 
     def _dropped_column(self) -> None:
         self.database.sql("ALTER TABLE tickets DROP owner; UPDATE tickets SET amount = 7 WHERE id = 7")

@@ -9,6 +9,7 @@
 
 mod names;
 mod reader;
+mod renames;
 mod survey;
 mod table;
 mod unknown;

@@ -1,10 +1,12 @@
 //! Turns change events into the changes of a table, and notices when the definition of that table has changed.
 
 use super::names::{json_names, json_row_names, row_schema, schema_names};
+use super::renames::{has_other_name, is_reused};
+use super::survey::has_lsn;
 use super::table::{ChangePosition, TableChange, TableHistory};
 use super::unknown::UnknownValue;
 use crate::bare::FetchedRecord;
-use crate::catalog::{CapturedTable, Relation};
+use crate::catalog::Relation;
 use crate::formats::{CodecError, RecordFormat};
 use crate::plan::{PlannedSource, SourceField};
 use crate::topology::{RecordReader, SourceRow, SqlRow, Surroundings};
@@ -42,6 +44,8 @@ pub(crate) enum ChangeError {
     /// All later events lack the column too, so skipping this one would not help.
     #[error("the table of {topic} no longer has the column {column}")]
     LostColumn { topic: String, column: String, of: SqlType },
+    #[error("another column of the table of {topic} may have got the name {column}")]
+    ReusedName { topic: String, column: String },
 }
 
 impl From<BadRecord> for ChangeError {
@@ -50,12 +54,22 @@ impl From<BadRecord> for ChangeError {
     }
 }
 
-/// A used field that an event does not have.
+/// A used field that an event does not have, or has for another column.
 #[derive(Clone, Copy)]
 struct AbsentField {
     position: usize,
-    /// Whether the event has another field in its place.
-    may_be_renamed: bool,
+    cause: AbsenceCause,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AbsenceCause {
+    AddedOrDropped,
+    /// The event has another field in its place.
+    Renamed,
+    /// The event has its name for another column, if the event is older than the known definition of the table.
+    ReusedAfterEvent,
+    /// The same holds if the event is newer.
+    ReusedBeforeEvent,
 }
 
 impl ChangeReader {
@@ -190,16 +204,27 @@ impl ChangeReader {
             history.has_changed |= !history.seen_ms.contains_key(at);
             history.seen_ms.entry(*at).or_insert(record.timestamp);
         }
-        for AbsentField { position, may_be_renamed } in absent {
+        for AbsentField { position, cause } in absent {
             let (name, of) = &self.fields[position];
             let seen_ms = table.map(|table| table.newest_ms).or(history.seen_ms.get(&position).copied());
-            if seen_ms.is_some_and(|seen_ms| record.timestamp > seen_ms) {
-                let topic = self.relation.topic.clone();
-                return Err(ChangeError::LostColumn { topic, column: name.clone(), of: of.clone() });
-            }
-            // Avro gives an old record the default of the newest schema. For `now()`, the connector declares the year 1970 there.
-            let lacks_value = fields[position] == Value::Null || of.is_temporal() || of.has_times();
-            if may_be_renamed || lacks_value && table.is_some_and(|table| table.filled.contains(name)) {
+            let is_newer = seen_ms.is_some_and(|seen_ms| record.timestamp > seen_ms);
+            let topic = || self.relation.topic.clone();
+            let is_unknown = match (cause, is_newer) {
+                (AbsenceCause::AddedOrDropped | AbsenceCause::Renamed, true) => {
+                    return Err(ChangeError::LostColumn { topic: topic(), column: name.clone(), of: of.clone() });
+                }
+                (AbsenceCause::ReusedBeforeEvent, true) => {
+                    return Err(ChangeError::ReusedName { topic: topic(), column: name.clone() });
+                }
+                (AbsenceCause::ReusedAfterEvent, true) | (AbsenceCause::ReusedBeforeEvent, false) => false,
+                (AbsenceCause::Renamed | AbsenceCause::ReusedAfterEvent, false) => true,
+                // Avro gives an old record the default of the newest schema. For `now()`, the connector declares the year 1970 there.
+                (AbsenceCause::AddedOrDropped, false) => {
+                    (fields[position] == Value::Null || of.is_temporal() || of.has_times())
+                        && table.is_some_and(|table| table.filled.contains(name))
+                }
+            };
+            if is_unknown {
                 fields[position] = UnknownValue::older(name);
             }
         }
@@ -222,27 +247,27 @@ impl ChangeReader {
     }
 
     fn absent_among(&self, names: &[&str]) -> Vec<AbsentField> {
-        let absent = self.used.iter().filter(|at| !names.contains(&&*self.fields[**at].0));
-        let field = |at: &usize| AbsentField {
-            position: *at,
-            may_be_renamed: self
-                .relation
-                .captured
-                .as_ref()
-                .is_some_and(|it| has_other_name(it, &self.fields[*at].0, names)),
-        };
-        absent.map(field).collect()
+        let table = self.relation.captured.as_ref();
+        let columns = Vec::from_iter(table.iter().flat_map(|table| &table.columns).map(String::as_str));
+        // Other databases can move a column.
+        let may_have_reused = names != columns && has_lsn(&self.relation);
+        let mut absent = Vec::new();
+        for &position in &self.used {
+            let name = &*self.fields[position].0;
+            let mut note = |cause| absent.push(AbsentField { position, cause });
+            if !names.contains(&name) {
+                let is_renamed = table.is_some() && has_other_name(&columns, name, names);
+                note(if is_renamed { AbsenceCause::Renamed } else { AbsenceCause::AddedOrDropped });
+            }
+            if may_have_reused && is_reused(name, names, &columns) {
+                note(AbsenceCause::ReusedAfterEvent);
+            }
+            if may_have_reused && is_reused(name, &columns, names) {
+                note(AbsenceCause::ReusedBeforeEvent);
+            }
+        }
+        absent
     }
-}
-
-/// Returns whether an event has a field that the table has lost, between the same neighbours as a column that the event lacks.
-/// Added columns follow renamed ones, so each lost field can explain only one of the first new columns there.
-fn has_other_name(table: &CapturedTable, column: &str, names: &[&str]) -> bool {
-    let before = Vec::from_iter(table.columns.iter().map(String::as_str).take_while(|own| *own != column));
-    let earlier_new = before.iter().rev().take_while(|own| !names.contains(own)).count();
-    let neighbour = before[..before.len() - earlier_new].last();
-    let next = neighbour.and_then(|own| names.iter().position(|name| name == own)).map_or(0, |at| at + 1);
-    names[next..].iter().take_while(|name| table.columns.iter().all(|own| own != *name)).count() > earlier_new
 }
 
 /// A view of an earlier release has the bytes of Connect's JSON as its keys, and those begin with their schema.

@@ -51,7 +51,8 @@ pub(crate) fn captured_table(
     Ok(Some(table))
 }
 
-fn has_lsn(relation: &Relation) -> bool {
+/// Returns whether the events have a position in PostgreSQL's log.
+pub(super) fn has_lsn(relation: &Relation) -> bool {
     let source = relation.value_position("source").map(|at| &relation.value.columns[at].1);
     matches!(source, Some(SqlType::Struct(fields)) if fields.iter().any(|(name, of)| name == "lsn" && *of == SqlType::BigInt))
 }

@@ -412,3 +412,19 @@ fn column_that_is_added_behind_a_renamed_one_is_null_in_older_rows() {
 
     assert_eq!(topic.both("SELECT id, note FROM t AS OF NOW"), "1|NULL, 2|new");
 }
+
+#[test]
+fn column_that_takes_the_name_of_another_stops_a_view_and_is_unknown_in_older_rows() {
+    let mut topic = CapturedTopic::new();
+    topic.change("c", &json!([1, 1, "a"]));
+    let select = "SELECT id, n FROM t AS OF NOW";
+    let [mut running, mut other] = [select, "SELECT id, id + 1 AS n FROM t AS OF NOW"].map(|it| topic.view(it));
+    topic.columns.swap(1, 2);
+    topic.change("c", &json!([2, "b", 2]));
+
+    assert!(topic.rows(&mut running).contains("another column of the table of t may have got the name n"));
+    assert_eq!(topic.rows(&mut other), "1|2, 2|3");
+    assert!(topic.select(select).starts_with("1|NULL, 2|2, A row of t has a NULL that may be wrong"));
+    topic.change("r", &json!([1, "a", null]));
+    assert_eq!(topic.both(select), "1|NULL, 2|2");
+}

@@ -83,7 +83,7 @@ impl RowExecutor<'_> {
             self.check_value(&scan.source, record, &mut checked)?;
             let (change, position) = change.map_err(|error| match error {
                 ChangeError::Record(error) => EarlyEnd::from(error),
-                lost @ ChangeError::LostColumn { .. } => SqlError::new(lost).into(),
+                lost @ (ChangeError::LostColumn { .. } | ChangeError::ReusedName { .. }) => SqlError::new(lost).into(),
             })?;
             if let TableChange::Delete { key, link: Some(_) } = &change {
                 table.memory.add(row_bytes(key))?;

@@ -71,6 +71,9 @@ impl ViewOperator for ChangeScan {
                     "{lost}. Repeat the view's statement with OR REPLACE, and write the column's new name, or CAST(NULL AS {of}), in place of {column}. Keep the names of the result with AS"
                 )));
             }
+            Err(reused @ ChangeError::ReusedName { .. }) => {
+                return Err(Fault::stuck(format!("{reused}. Take a new snapshot of the table, and REFRESH the view")));
+            }
         };
         if std::mem::take(&mut history.has_changed) {
             out.state.set(map.prefix(), Some(serde_json::to_vec(history)?))?;
