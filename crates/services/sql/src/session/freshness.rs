@@ -122,7 +122,7 @@ impl SqlSession {
             (Some(halt), ..) => (halt, self.incomplete_since_ms(query, offsets).unwrap_or(Some(LONG_AGO_MS))),
             (None, Some(_), None) => ("has not started yet, or has not run for a long time", Some(LONG_AGO_MS)),
             (None, Some(view), Some(status)) if status.computation != view.computation || !status.is_published => {
-                return Ok(Some("is being computed, and has its earlier rows until then".to_owned()));
+                return Ok(Some("is being computed, so its rows are earlier or incomplete ones".to_owned()));
             }
             (None, ..) => match self.behind_since_ms(query, offsets)? {
                 None => return Ok(None),

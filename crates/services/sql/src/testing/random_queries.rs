@@ -135,6 +135,30 @@ impl QueryWriter {
         (format!("{rows} {alias}"), alias)
     }
 
+    /// Returns groups over joins by equal values. Their aggregates read one source, which a view may therefore group first.
+    pub(super) fn grouped_join(&self) -> String {
+        let (mut from, first) = self.source(0);
+        let mut sources = vec![first];
+        for _ in 0..=self.below(2) {
+            let (source, alias) = self.source(0);
+            let own = std::slice::from_ref(&alias);
+            let further = format!(" AND {}", self.condition(own, 0));
+            let kind = self.one_of(&["INNER", "INNER", "INNER", "LEFT", "RIGHT"]);
+            from += &format!(" {kind} JOIN {source} ON {} = {}", self.column(&sources), self.column(own));
+            from += self.one_of(&["", "", &further]);
+            sources.push(alias);
+        }
+        let counted = std::slice::from_ref(&sources[self.below(2 * sources.len()).saturating_sub(sources.len())]);
+        let [k, x, y] = [self.number(&sources), self.number(counted), self.number(counted)];
+        let count = format!("COUNT({})", self.one_of(&["*", &x]));
+        let rest = format!("{count} AS x, {} AS y FROM {from}", self.aggregate(&y));
+        match self.below(4) {
+            0 => format!("SELECT 1 AS k, {rest}"),
+            1 => format!("SELECT {k} AS k, {rest} GROUP BY 1, {} HAVING 6 / (COUNT(*) - 1) > 0", self.number(&sources)),
+            _ => format!("SELECT {k} AS k, {rest} GROUP BY 1"),
+        }
+    }
+
     pub(super) fn query(&self, depth: usize) -> String {
         let (mut from, first) = self.source(depth);
         let mut sources = vec![first];

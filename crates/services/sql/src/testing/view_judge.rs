@@ -19,7 +19,7 @@ use ottla_streams::{Headers, RawRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-const SEEDS: u64 = 300;
+const SEEDS: u64 = 400;
 const STEPS: usize = 12;
 
 /// Why a query of `tests/queries` is no view.
@@ -43,7 +43,6 @@ struct JudgedView<'a> {
     read: BTreeSet<usize>,
     committed: (MemoryCommit, BTreeSet<usize>),
     now_ms: i64,
-    topic: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
 /// Puts a view into the catalog without running it. The returned query has been read from there, with its stored plan.
@@ -79,7 +78,7 @@ impl<'a> JudgedView<'a> {
         let mut view = MemoryView::begin(store, now_ms, &engine(bench, &query)).unwrap();
         view.commit(false, false).unwrap();
         let committed = (view.last_commit(), BTreeSet::new());
-        JudgedView { bench, query, text, view, read: BTreeSet::new(), committed, now_ms, topic: BTreeMap::new() }
+        JudgedView { bench, query, text, view, read: BTreeSet::new(), committed, now_ms }
     }
 
     /// Returns the sorted rows of a `SELECT` that skips what fails. A view adds doubles exactly, so their last digits may differ.
@@ -108,17 +107,17 @@ impl<'a> JudgedView<'a> {
     /// Commits, and compares the result. Returns whether it has rows.
     fn commit(&mut self, log: &[RawRecord], may_publish: bool) -> Result<bool, String> {
         let records = self.view.commit(self.read.len() == log.len(), may_publish).map_err(|fault| fault.to_string())?;
-        self.committed = (self.view.last_commit(), self.read.clone());
+        let (before, _) = std::mem::replace(&mut self.committed, (self.view.last_commit(), self.read.clone()));
         let mut written = BTreeSet::new();
         for (key, value) in records {
-            let old = value.clone().map_or(self.topic.remove(&key), |value| self.topic.insert(key.clone(), value));
-            if old == value || !written.insert(key.clone()) {
+            if before.store.topic.get(&key) == value.as_ref() || !written.insert(key.clone()) {
                 return Err(format!("the key {} is written needlessly", key.escape_ascii()));
             }
         }
         let read = self.read.iter().map(|position| log[*position].clone()).collect();
         let Some(wanted) = may_publish.then(|| self.rows(self.text, read).ok()).flatten() else { return Ok(false) };
-        let result = self.topic.iter().map(|(key, value)| record("JUDGED", 0, key, Some(value))).collect();
+        let result =
+            self.committed.0.store.topic.iter().map(|(key, value)| record("JUDGED", 0, key, Some(value))).collect();
         let found = self.rows("SELECT * FROM judged", result).map_err(|error| error.to_string())?;
         if found == wanted {
             Ok(!found.is_empty())
@@ -131,6 +130,16 @@ impl<'a> JudgedView<'a> {
         let (last, read) = self.committed.clone();
         self.view = MemoryView::restore(last, &engine(self.bench, &self.query)).unwrap();
         self.read = read;
+    }
+
+    /// Restarts the view after its topic has lost its first row, and has got a foreign one.
+    fn damage_topic(&mut self) {
+        let topic = &mut self.committed.0.store.topic;
+        topic.pop_first();
+        topic.insert(b"foreign".to_vec(), b"{}".to_vec());
+        self.kill();
+        self.view.repair().unwrap();
+        self.committed.0 = self.view.last_commit();
     }
 
     fn refresh(&mut self) {
@@ -148,7 +157,8 @@ impl<'a> JudgedView<'a> {
             last.insert((topic, if &**topic == "T" { Err(key) } else { Ok(position) }), position);
         }
         BTreeSet::from_iter(last.into_values()).into_iter().try_for_each(|position| fresh.read(log, position))?;
-        fresh.commit(log, false)?;
+        fresh.commit(log, true)?;
+        self.commit(log, true)?;
         let [own, wanted] = [self, &mut fresh].map(|it| it.view.failed().unwrap());
         if own == wanted { Ok(()) } else { Err(format!("the view reports {own:?} instead of {wanted:?}")) }
     }
@@ -174,6 +184,7 @@ fn random_steps(random: &QueryWriter, view: &mut JudgedView<'_>) -> Result<bool,
         match random.below(16) {
             0 | 1 => view.kill(),
             2 => view.refresh(),
+            3 => view.damage_topic(),
             _ => {}
         }
         view.view.advance(view.now_ms).map_err(|fault| fault.to_string())?;
@@ -186,6 +197,7 @@ fn random_steps(random: &QueryWriter, view: &mut JudgedView<'_>) -> Result<bool,
         unread.sort_by_key(|position| (log[*position].partition + first) % 3);
         unread.into_iter().try_for_each(|position| view.read(&log, position))?;
         if random.below(8) == 0 {
+            view.view.close().map_err(|fault| fault.to_string())?;
             view.kill();
             view.view.advance(view.now_ms).map_err(|fault| fault.to_string())?;
         }
@@ -197,7 +209,7 @@ fn random_steps(random: &QueryWriter, view: &mut JudgedView<'_>) -> Result<bool,
 /// Returns whether the view of a seed has had rows, or else what is wrong with it. It passes over a query that lacks `words`.
 fn judge(seed: u64, words: &[&str]) -> Result<bool, String> {
     let random = QueryWriter::new(seed);
-    let text = random.query(random.below(5).div_ceil(3));
+    let text = if seed % 4 == 3 { random.grouped_join() } else { random.query(random.below(5).div_ceil(3)) };
     if !words.iter().all(|word| text.contains(word)) {
         return Ok(false);
     }
@@ -212,7 +224,7 @@ fn judge(seed: u64, words: &[&str]) -> Result<bool, String> {
     }
     let judged = match define(&mut bench, &text) {
         Ok(query) => {
-            let bytes_max = [600, 5000, usize::MAX][random.below(3)];
+            let bytes_max = [1200, 10_000, usize::MAX][random.below(3)];
             random_steps(&random, &mut JudgedView::new(&bench, query, &text, 0, bytes_max))
         }
         Err(refusal) if refusal.to_string().contains("only beside the columns of one side") => Ok(false),
@@ -236,11 +248,12 @@ fn random_view_equals_its_select_after_every_commit() {
 #[test]
 fn each_planted_bug_is_found() {
     // Only queries with these words are tried, which saves time.
-    let bugs: [(ViewBug, &[&str]); 14] = [
+    let bugs: [(ViewBug, &[&str]); 18] = [
         (ViewBug::OvertakenRow, &["FROM t AS OF NOW"]),
         (ViewBug::ForgottenDeletion, &["FROM t AS OF NOW"]),
         (ViewBug::LastingFailure, &["FROM t AS OF NOW", "6 /"]),
         (ViewBug::MissingPadding, &["LEFT JOIN t"]),
+        (ViewBug::StalePartners, &["JOIN t"]),
         (ViewBug::IgnoredNullMember, &["NOT IN (SELECT"]),
         (ViewBug::LastingExclusion, &["EXCEPT SELECT k, x, y FROM t"]),
         (ViewBug::LateExpiry, &["NOW() - INTERVAL '3 seconds'"]),
@@ -251,6 +264,9 @@ fn each_planted_bug_is_found() {
         (ViewBug::StaleRank, &["RANK()"]),
         (ViewBug::MergedDuplicates, &[]),
         (ViewBug::LostSpill, &[]),
+        (ViewBug::IgnoredFiles, &[]),
+        (ViewBug::RepeatedResult, &["GROUP BY", "HAVING"]),
+        (ViewBug::UnweightedPartial, &["GROUP BY", "JOIN b"]),
     ];
     for (bug, words) in bugs {
         let first = bug.while_planted(|| (0..30_000).find(|seed| judge(*seed, words).is_err()));

@@ -24,7 +24,7 @@ pub(crate) use framing::TargetFraming;
 pub(crate) use history::history_store;
 pub(crate) use null_groups::NullGroups;
 pub(crate) use row::{SqlRow, read_values, write_values};
-pub(crate) use sink::RecordWriter;
+pub(crate) use sink::{RecordWriter, WrittenRecord};
 pub use source::ColumnMasks;
 pub(crate) use source::{RecordReader, SourceRow};
 pub(crate) use steps::record_failure;

@@ -69,7 +69,7 @@ impl RecordWriter {
     }
 
     /// Like `write`, in the memory of a record that is no longer needed.
-    pub(super) fn write_in(
+    pub(crate) fn write_in(
         &self,
         key: &SqlRow,
         row: &SqlRow,

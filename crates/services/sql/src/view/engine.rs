@@ -4,8 +4,9 @@ use super::operators::{
     Downstream, InputRecord, KeyedScan, OperatorNode, Publication, StepEnd, StepRules, ViewOperator, run_at,
 };
 use super::plan::ViewPlan;
-use super::result::{ResultRepair, ResultRows};
-use super::state::{StateChanges, StateCursor, StateMap, ViewState, ViewStore};
+use super::repair::ResultRepair;
+use super::result::{ResultLayout, ResultRows};
+use super::state::{StateCursor, StateMap, ViewState, ViewStore};
 use crate::catalog::Relation;
 use crate::formats::SchemaStore;
 use crate::settings::{ERRORS_AS_NULL, MEMORY, QuerySettings};
@@ -15,6 +16,9 @@ use ottla_connector::Done;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The rows of an earlier computation that are read at once to be deleted.
+const DELETED_ROWS: usize = 256;
+
 /// The state of a view, without its operators.
 pub(crate) struct ViewRows<S>(ViewState<S>);
 
@@ -23,6 +27,7 @@ pub(crate) struct ViewEngine<S> {
     nodes: Vec<OperatorNode>,
     scans: BTreeMap<String, Vec<usize>>,
     rules: StepRules,
+    layout: ResultLayout,
     pub(crate) rows: ViewRows<S>,
 }
 
@@ -46,9 +51,24 @@ impl<S: ViewStore + 'static> ViewRows<S> {
         &mut self.0.store
     }
 
-    /// Returns the changes for a commit. The store must have them before the next step.
-    pub(crate) fn take_changes(&mut self) -> StateChanges {
-        self.0.take_changes()
+    /// Sends the changed rows to the changelog, for a commit.
+    pub(crate) fn log_changes(&mut self) -> Done {
+        self.0.log_changes()
+    }
+
+    /// Writes files if that is due, and frees memory if the next step or another view needs it. It runs between two steps.
+    pub(crate) fn maintain(&mut self) -> Done {
+        self.0.maintain()
+    }
+
+    /// Gives up the present step, and writes the rows of the last commit to the files. No change of that step may have been logged.
+    pub(crate) fn write_last_commit(&mut self) -> Done {
+        self.0.write_last_commit()
+    }
+
+    /// Returns whether the state lacks the published records, because they follow from its groups.
+    pub(crate) fn derives_result(&mut self) -> Done<bool> {
+        self.0.get(StateMap::DERIVED.prefix()).map(|mark| mark.is_some())
     }
 
     /// Has the next commit write the present value of a key.
@@ -58,14 +78,19 @@ impl<S: ViewStore + 'static> ViewRows<S> {
 
     /// Deletes rows of the last computation, from a key on. Returns the key at which it goes on after a commit, or None at the end.
     pub(crate) fn delete_computation(&mut self, first: Option<Vec<u8>>) -> Done<Option<Vec<u8>>> {
-        let mut rows = StateCursor::from(first.unwrap_or_else(|| StateMap::FAILURES.prefix().to_vec()));
-        while let Some((key, _)) = rows.next(&self.0)? {
-            self.0.set(&key, None)?;
-            if self.0.bytes() > self.0.bytes_max / 2 {
-                return Ok(Some(key));
+        let mut from = first.unwrap_or_else(|| StateMap::FAILURES.prefix().to_vec());
+        self.0.empty_cache()?;
+        loop {
+            let rows = self.0.store.page(&from, &[u8::MAX], DELETED_ROWS)?;
+            let Some((last, _)) = rows.last() else { return Ok(None) };
+            from = [last, &[0][..]].concat();
+            for (key, _) in rows {
+                self.0.set(&key, None)?;
+                if self.0.lacks_room_for(self.0.held_bytes_max()) {
+                    return Ok(Some(key));
+                }
             }
         }
-        Ok(None)
     }
 
     pub(crate) fn repair(&mut self) -> ResultRepair<'_> {
@@ -76,7 +101,7 @@ impl<S: ViewStore + 'static> ViewRows<S> {
         let prefix = StateMap::FAILURES.prefix();
         let count = self.0.count(prefix)?;
         let reasons = [prefix, b" "].concat();
-        let first = if count > 0 { StateCursor::within(&reasons).next(&self.0)? } else { None };
+        let first = if count > 0 { StateCursor::within(&reasons).next(&mut self.0)? } else { None };
         let reason = first.map(|(key, _)| String::from_utf8_lossy(&key[reasons.len()..]).into_owned());
         Ok(FailedRows { count, reason: reason.unwrap_or_default() })
     }
@@ -91,14 +116,15 @@ impl<S: ViewStore + 'static> ViewEngine<S> {
         schemas: Arc<dyn SchemaStore>,
         rows: ViewRows<S>,
     ) -> Done<ViewEngine<S>> {
-        let ViewPlan { mut nodes, root, scans, columns, keys, times, .. } = plan;
-        let result = ResultRows::new(target, &columns, keys.first().is_some_and(|key| key.is_empty()), &*schemas)?;
+        let ViewPlan { mut nodes, root, scans, columns, keys, times, layout, .. } = plan;
+        let is_single = keys.first().is_some_and(|key| key.is_empty());
+        let result = ResultRows::new(target, &columns, is_single, layout, &*schemas)?;
         let position = nodes.len();
         nodes[root].readers.push((position, 0));
         nodes.push(OperatorNode { operator: Box::new(result), readers: Vec::new() });
         let surroundings = Surroundings { schemas, masks: None, is_lenient: settings.is(&ERRORS_AS_NULL, "true") };
         let partition_bytes_max = settings.number(&MEMORY).try_into().unwrap_or(usize::MAX);
-        Ok(ViewEngine { nodes, scans, rules: StepRules { surroundings, partition_bytes_max, times }, rows })
+        Ok(ViewEngine { nodes, scans, rules: StepRules { surroundings, partition_bytes_max, times }, layout, rows })
     }
 
     fn each_operator(&mut self, mut call: impl FnMut(&mut dyn ViewOperator, &mut Downstream<'_>) -> Done) -> Done {
@@ -180,11 +206,16 @@ impl<S: ViewStore + 'static> ViewEngine<S> {
     /// Returns whether the step should end, because its changes would soon have to spill.
     pub(crate) fn is_full(&self) -> bool {
         let held: usize = self.nodes.iter().map(|node| node.operator.held_bytes()).sum();
-        self.rows.0.bytes() + 3 * held > self.rows.0.bytes_max / 2
+        self.rows.0.lacks_room_for(held)
     }
 
     /// Ends a step. The state then has the exact result of the records and the time so far.
     pub(crate) fn settle(&mut self, is_caught_up: bool, publication: Publication) -> Done {
+        if self.layout == ResultLayout::Derived && publication == Publication::Replacement {
+            self.settle(is_caught_up, Publication::Nothing)?;
+            self.each_operator(|operator, out| operator.withdraw_result(out))?;
+            self.each_operator(|operator, out| operator.derive_result(out))?;
+        }
         self.each_operator(|operator, out| operator.flush(StepEnd { is_caught_up, publication }, out))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::engine::{ViewEngine, ViewRows};
 use super::operators::{InputRecord, Publication, ViewClock};
-use super::state::{StateChanges, StateRow, ViewStore};
+use super::state::{RowChange, StateRow, ViewStore};
 use crate::bare::FetchedRecord;
 use crate::types::Computed;
 use ottla_connector::Done;
@@ -13,9 +13,17 @@ use std::ops::Bound;
 /// A key of the result with its value.
 pub(crate) type ResultRecord = (Vec<u8>, Option<Vec<u8>>);
 
+type SortedRows = BTreeMap<Vec<u8>, Vec<u8>>;
+
+/// The files get the changed rows when there are so many.
+const WRITTEN_ROWS_MIN: usize = 10;
+
 #[derive(Clone)]
 pub(crate) struct MemoryStore {
-    pub(crate) rows: BTreeMap<Vec<u8>, Vec<u8>>,
+    files: SortedRows,
+    changelog: SortedRows,
+    /// The last value of each key of the result.
+    pub(crate) topic: SortedRows,
     pub(crate) bytes_max: usize,
     pub(crate) record_bytes_max: usize,
     published: Vec<ResultRecord>,
@@ -44,7 +52,9 @@ pub(crate) type EngineMaker<'a> = &'a dyn Fn(ViewClock, ViewRows<MemoryStore>) -
 impl Default for MemoryStore {
     fn default() -> MemoryStore {
         MemoryStore {
-            rows: BTreeMap::new(),
+            files: SortedRows::new(),
+            changelog: SortedRows::new(),
+            topic: SortedRows::new(),
             bytes_max: usize::MAX,
             record_bytes_max: usize::MAX,
             published: Vec::new(),
@@ -54,11 +64,11 @@ impl Default for MemoryStore {
 
 impl ViewStore for MemoryStore {
     fn get(&self, key: &[u8]) -> Done<Option<Vec<u8>>> {
-        Ok(self.rows.get(key).cloned())
+        Ok(self.files.get(key).cloned())
     }
 
     fn page(&self, from: &[u8], end: &[u8], count: usize) -> Done<Vec<StateRow>> {
-        let rows = self.rows.range::<[u8], _>((Bound::Included(from), Bound::Excluded(end)));
+        let rows = self.files.range::<[u8], _>((Bound::Included(from), Bound::Excluded(end)));
         Ok(rows.take(count).map(|(key, value)| (key.clone(), value.clone())).collect())
     }
 
@@ -66,14 +76,20 @@ impl ViewStore for MemoryStore {
         self.bytes_max
     }
 
-    fn spill(&mut self, changes: StateChanges) -> Done {
-        for (key, value) in changes {
-            match value {
-                Some(value) => self.rows.insert(key, value),
-                None => self.rows.remove(&key),
-            };
-        }
+    fn log(&mut self, changes: &mut dyn Iterator<Item = RowChange<'_>>) -> Done {
+        changes.for_each(|change| apply(change, &mut self.changelog));
         Ok(())
+    }
+
+    fn write(&mut self, rows: &[RowChange<'_>]) -> Done {
+        assert!(rows.is_sorted_by(|(left, _), (right, _)| left < right));
+        rows.iter().for_each(|change| apply(*change, &mut self.files));
+        assert!(self.files == self.changelog, "the files differ from the changelog");
+        Ok(())
+    }
+
+    fn is_write_due(&self, rows: usize) -> bool {
+        rows >= WRITTEN_ROWS_MIN
     }
 
     fn record_bytes_max(&mut self, _: usize) -> Done<usize> {
@@ -81,20 +97,43 @@ impl ViewStore for MemoryStore {
     }
 
     fn publish(&mut self, key: &[u8], value: Option<&[u8]>) -> Done {
+        apply((key, value), &mut self.topic);
         self.published.push((key.to_vec(), value.map(<[u8]>::to_vec)));
         Ok(())
     }
 }
 
+fn apply((key, value): RowChange<'_>, rows: &mut SortedRows) {
+    match value {
+        Some(value) => rows.insert(key.to_vec(), value.to_vec()),
+        None => rows.remove(key),
+    };
+}
+
 fn commit(rows: &mut ViewRows<MemoryStore>) -> Done {
-    let changes = rows.take_changes();
-    rows.store().spill(changes)
+    rows.log_changes()?;
+    rows.maintain()
+}
+
+/// Returns the state as a start restores it.
+fn restored(store: MemoryStore) -> ViewRows<MemoryStore> {
+    ViewRows::new(MemoryStore { files: store.changelog.clone(), ..store })
+}
+
+/// Makes the state and the topic agree, as a start does. Returns whether the topic has the rows of the state afterwards.
+fn repair(rows: &mut ViewRows<MemoryStore>) -> Done<bool> {
+    let is_derived = rows.derives_result()?;
+    let topic = rows.store().topic.clone();
+    let mut repair = rows.repair();
+    topic.iter().try_for_each(|(key, value)| repair.add(key, Some(value)))?;
+    if is_derived { repair.adopt().map(|()| false) } else { repair.mend().map(|_| true) }
 }
 
 impl MemoryView {
     /// Begins a new computation. Of the state, only the rows that were published stay.
     pub(crate) fn begin(store: MemoryStore, now_ms: i64, engine: EngineMaker<'_>) -> Done<MemoryView> {
-        let mut rows = ViewRows::new(store);
+        let mut rows = restored(store);
+        repair(&mut rows)?;
         let mut next = None;
         while let Some(key) = rows.delete_computation(next)? {
             commit(&mut rows)?;
@@ -112,7 +151,7 @@ impl MemoryView {
 
     pub(crate) fn restore(last: MemoryCommit, engine: EngineMaker<'_>) -> Done<MemoryView> {
         let MemoryCommit { store, clock, stamps, is_published } = last;
-        Ok(MemoryView { engine: engine(clock, ViewRows::new(store))?, clock, stamps, is_published })
+        Ok(MemoryView { engine: engine(clock, restored(store))?, clock, stamps, is_published })
     }
 
     /// Returns all that the view has after a commit.
@@ -142,6 +181,20 @@ impl MemoryView {
         self.is_published |= may_publish;
         commit(&mut self.engine.rows)?;
         Ok(std::mem::take(&mut self.engine.rows.store().published))
+    }
+
+    /// Mends the topic after another writer has changed it.
+    #[cfg(test)]
+    pub(crate) fn repair(&mut self) -> Done {
+        self.is_published &= repair(&mut self.engine.rows)?;
+        self.engine.rows.store().published.clear();
+        commit(&mut self.engine.rows)
+    }
+
+    /// Stops within a step as a task does that is closed. The store checks the files.
+    #[cfg(test)]
+    pub(crate) fn close(&mut self) -> Done {
+        self.engine.rows.write_last_commit()
     }
 
     #[cfg(test)]

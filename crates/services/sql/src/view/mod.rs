@@ -11,15 +11,17 @@ mod memory;
 mod operators;
 mod plan;
 mod planted;
+mod published;
+mod repair;
 mod result;
 mod state;
 
 pub(crate) use engine::{FailedRows, PROGRESS_KEY, ViewEngine, ViewRows};
 #[cfg(test)]
 pub(crate) use memory::MemoryCommit;
-pub(crate) use memory::{MemoryStore, MemoryView, ResultRecord};
+pub(crate) use memory::{MemoryStore, MemoryView};
 pub(crate) use operators::{InputRecord, Publication, ViewClock};
 pub(crate) use plan::{PackedPlan, StoredPlan, ViewPlan, text_signature};
 #[cfg(test)]
 pub(crate) use planted::ViewBug;
-pub(crate) use state::{StateChanges, StateRow, ViewStore};
+pub(crate) use state::{RowChange, StateRow, ViewStore};

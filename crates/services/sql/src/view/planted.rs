@@ -10,6 +10,8 @@ pub(crate) enum ViewBug {
     LastingFailure,
     /// A row of an outer join is not shown again when its last partner leaves.
     MissingPadding,
+    /// A join meets the rows that a key had earlier in the step.
+    StalePartners,
     /// A group stays when its last row leaves.
     EmptyGroup,
     /// A sum of doubles is rounded after each row.
@@ -30,6 +32,12 @@ pub(crate) enum ViewBug {
     MergedDuplicates,
     /// Changes that were moved out of memory are not written to the result.
     LostSpill,
+    /// The cache is taken for complete, although the files have further rows.
+    IgnoredFiles,
+    /// The groups that hold the result pass their rows on again without retracting them first.
+    RepeatedResult,
+    /// A partial group counts once, however many partners it has in a join.
+    UnweightedPartial,
     /// The planner has changed in a way that no signature shows: each scan keeps the order of its rows.
     OtherLowering,
 }

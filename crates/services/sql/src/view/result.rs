@@ -1,18 +1,16 @@
-//! Turns the changes of a view's rows into the records of its topic. The state has the last record of each key that the topic has.
+//! Turns the changes of a view's rows into the records of its topic.
 
-use super::operators::{Downstream, Publication, StepEnd, ViewOperator, count_failure};
+use super::operators::{Downstream, Publication, StepEnd, ViewOperator};
 use super::planted::ViewBug;
+use super::published::{KEY_BYTES_MAX, forget_oversized, publish_copied, publish_derived, published_key};
 use super::state::{DeferredMap, StateCursor, StateMap, ViewState, WeightedRow, damaged, digest};
 use crate::bare::ResultColumn;
 use crate::catalog::Relation;
 use crate::formats::{CodecError, SchemaStore};
-use crate::topology::{RecordWriter, SqlRow, read_values, write_values};
+use crate::topology::{RecordWriter, SqlRow, WrittenRecord, read_values, write_values};
 use crate::types::{Computed, SqlType, bad, cast};
 use data_encoding::HEXLOWER;
 use ottla_connector::{Done, Fault, Value};
-
-/// The longest key that fits into a key of the state.
-const KEY_BYTES_MAX: usize = 60_000;
 
 /// A longer value fits into no record of the changelog.
 const VALUE_BYTES_MAX: usize = 16 << 20;
@@ -20,14 +18,31 @@ const VALUE_BYTES_MAX: usize = 16 << 20;
 /// The key of the row of a view that never has more than one.
 const ONLY_ROW: &str = "0";
 
+/// What the state has of the result.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum ResultLayout {
+    /// The state has the last record of each key that the topic has.
+    Copied,
+    /// Like `Copied`, but no row ever leaves. So a row need not wait in the state for the end of a backlog.
+    Growing,
+    /// The rows follow from groups, and a copy would double the state. It has only the records that it has yet to replace.
+    Derived,
+}
+
 pub(super) struct ResultRows {
     writer: RecordWriter,
-    /// For each column, its type in the query and in the topic.
-    types: Vec<[SqlType; 2]>,
+    /// The columns whose type in the query differs from that in the topic, each with both types.
+    casts: Vec<(usize, [SqlType; 2])>,
+    width: usize,
     key: ResultKey,
+    layout: ResultLayout,
     /// For each key, the values that have come (true) or left (false) since the topic got it. A new value may come before the
     /// old one leaves, but at the end of a step at most one remains.
     unpublished: DeferredMap,
+    /// Whether the rows of a derived result are written at once, because the topic is empty.
+    fills_topic: bool,
+    /// The last record, whose memory the next one takes.
+    spare: WrittenRecord,
 }
 
 enum ResultKey {
@@ -37,24 +52,23 @@ enum ResultKey {
     Digest,
 }
 
-fn published_key(key: &[u8]) -> Vec<u8> {
-    [StateMap::PUBLISHED.prefix(), key].concat()
-}
-
 fn changes_in(bytes: &[u8]) -> Done<Vec<Value>> {
     read_values(bytes).ok_or_else(damaged)
 }
 
-/// Returns the value that a key has after its changes.
-fn remaining(changes: &[u8]) -> Done<Option<Vec<u8>>> {
+/// Returns whether a key had a value before its changes, and the value that it has after them.
+fn outcome(changes: &[u8]) -> Done<(bool, Option<Vec<u8>>)> {
     let mut changes = changes_in(changes)?.into_iter();
+    let mut had_value = false;
     let mut remaining = None;
     while let (Some(has_come), Some(Value::Bytes(value))) = (changes.next(), changes.next()) {
-        if has_come == Value::Boolean(true) && remaining.replace(value).is_some() {
+        if has_come == Value::Boolean(false) {
+            had_value = true;
+        } else if remaining.replace(value).is_some() {
             return Err(damaged());
         }
     }
-    Ok(remaining)
+    Ok((had_value, remaining))
 }
 
 fn as_fault(error: CodecError) -> Fault {
@@ -64,11 +78,18 @@ fn as_fault(error: CodecError) -> Fault {
     }
 }
 
+fn has_published_rows(state: &mut ViewState) -> Done<bool> {
+    let first = StateCursor::within(StateMap::PUBLISHED.prefix()).next(state)?;
+    state.forget_order(StateMap::PUBLISHED);
+    Ok(first.is_some())
+}
+
 impl ResultRows {
     pub(super) fn new(
         target: &Relation,
         columns: &[ResultColumn],
         is_single: bool,
+        layout: ResultLayout,
         schemas: &dyn SchemaStore,
     ) -> Done<ResultRows> {
         let position = |(name, _): &(String, SqlType)| target.value.columns.iter().position(|(own, _)| own == name);
@@ -77,63 +98,80 @@ impl ResultRows {
             None if is_single => ResultKey::OnlyRow,
             None => ResultKey::Digest,
         };
+        let types = columns.iter().zip(&target.value.columns).map(|(own, (_, of))| [own.of.clone(), of.clone()]);
         Ok(ResultRows {
             writer: RecordWriter::new(target, schemas).map_err(as_fault)?,
-            types: columns
-                .iter()
-                .zip(&target.value.columns)
-                .map(|(own, (_, of))| [own.of.clone(), of.clone()])
-                .collect(),
+            casts: types.enumerate().filter(|(_, [from, to])| from != to).collect(),
+            width: columns.len(),
             key,
+            layout,
             unpublished: DeferredMap::new(StateMap::UNPUBLISHED),
+            fills_topic: false,
+            spare: WrittenRecord::default(),
         })
     }
 
-    /// Returns the bytes of a key and of a value.
-    fn encoded(&self, key: Vec<Value>, row: &SqlRow) -> Done<Computed<[Vec<u8>; 2]>> {
-        let bytes = match self.writer.write(&SqlRow::Values(key), row) {
-            Ok(record) => [record.key.bytes, record.value],
-            Err(CodecError::Bad(why)) => return Ok(Err(why)),
+    /// Returns a row with the types of the topic.
+    fn stored_row(&self, mut values: Vec<Value>) -> Computed<SqlRow> {
+        values.truncate(self.width);
+        for (at, [from, to]) in &self.casts {
+            values[*at] = cast(&values[*at], from, to)?;
+        }
+        Ok(SqlRow::Values(values))
+    }
+
+    /// Returns whether each row goes to the topic as it comes.
+    fn is_growing(&self, state: &mut ViewState) -> Done<bool> {
+        Ok(self.layout == ResultLayout::Growing && state.get(StateMap::GROWING.prefix())?.is_some())
+    }
+
+    /// Encodes a row for the topic. A row that does not fit the format is a failed row, not an error of the view.
+    fn note(&mut self, key: Vec<Value>, row: &SqlRow, weight: i64, out: &mut Downstream<'_>) -> Done {
+        let record = match self.writer.write_in(&SqlRow::Values(key), row, std::mem::take(&mut self.spare)) {
+            Ok(record) => record,
+            Err(CodecError::Bad(why)) => return out.fail(&why, weight),
             Err(outage) => return Err(as_fault(outage)),
         };
-        Ok(match bytes.map(Option::unwrap_or_default) {
-            [key, _] if key.len() > KEY_BYTES_MAX => Err(bad(format!("its key has more than {KEY_BYTES_MAX} bytes"))),
-            [_, value] if value.len() > VALUE_BYTES_MAX => {
-                Err(bad(format!("it has more than {VALUE_BYTES_MAX} bytes")))
-            }
-            parts => Ok(parts),
-        })
-    }
-
-    fn note(&mut self, key: Vec<Value>, row: &SqlRow, weight: i64, out: &mut Downstream<'_>) -> Done {
-        match self.encoded(key, row)? {
-            Ok(record) => self.add_change(record, weight, out.state),
-            Err(why) => out.fail(&why, weight),
+        let [key, value] = [&record.key.bytes, &record.value].map(|bytes| bytes.as_deref().unwrap_or_default());
+        if key.len() > KEY_BYTES_MAX {
+            return out.fail(&bad(format!("its key has more than {KEY_BYTES_MAX} bytes")), weight);
+        } else if value.len() > VALUE_BYTES_MAX {
+            return out.fail(&bad(format!("it has more than {VALUE_BYTES_MAX} bytes")), weight);
+        } else if self.fills_topic {
+            publish_derived(key, false, Some(value), out.state)?;
+        } else if self.is_growing(out.state)? {
+            publish_copied(key, Some(value), out.state)?;
+        } else {
+            self.add_change(key, value, weight, out.state)?;
         }
+        self.spare = record;
+        Ok(())
     }
 
-    fn add_change(&mut self, [key, value]: [Vec<u8>; 2], weight: i64, state: &mut ViewState) -> Done {
-        let mut changes = self.unpublished.get(&key, state)?.map_or(Ok(Vec::new()), |bytes| changes_in(&bytes))?;
-        let opposite = [Value::Boolean(weight < 0), Value::Bytes(value)];
+    fn add_change(&mut self, key: &[u8], value: &[u8], weight: i64, state: &mut ViewState) -> Done {
+        let known = self.unpublished.get(key, state)?.unwrap_or_default();
+        let mut changes = if known.is_empty() { Vec::new() } else { changes_in(&known)? };
+        let opposite = [Value::Boolean(weight < 0), Value::Bytes(value.to_vec())];
         match changes.as_chunks().0.iter().position(|change| *change == opposite) {
             Some(at) => drop(changes.drain(2 * at..2 * at + 2)),
             None => changes.extend([Value::Boolean(weight > 0)].into_iter().chain(opposite.into_iter().skip(1))),
         }
-        let mut bytes = Vec::new();
+        let mut bytes = Vec::with_capacity(known.len() + value.len() + size_of::<u64>());
         write_values(&changes, &mut bytes);
-        self.unpublished.insert(key, (!changes.is_empty()).then_some(bytes));
+        self.unpublished.insert(key.to_vec(), (!changes.is_empty()).then_some(bytes));
         Ok(())
     }
 
     /// The last copies leave first, so the others keep their keys.
-    fn note_copies(&mut self, change: &WeightedRow, row: &SqlRow, out: &mut Downstream<'_>) -> Done {
-        let digest = digest(&change.identity());
-        let before = out.state.add_count(&StateMap::DUPLICATES.key(&[&digest]), change.weight)?;
-        for copy in before.min(before + change.weight)..before.max(before + change.weight) {
-            let copy = if ViewBug::MergedDuplicates.is_planted() { 0 } else { copy };
-            let key = Value::String(format!("{}-{copy}", HEXLOWER.encode(&digest)));
-            self.note(vec![key], row, change.weight.signum(), out)?;
-            if self.unpublished.bytes() > out.state.bytes_max {
+    fn note_copies(&mut self, digest: [u8; 16], row: &SqlRow, weight: i64, out: &mut Downstream<'_>) -> Done {
+        let before = out.state.add_count(&StateMap::DUPLICATES.key(&[&digest]), weight)?;
+        for copy in before.min(before + weight)..before.max(before + weight) {
+            let mut key = String::with_capacity(3 * digest.len());
+            HEXLOWER.encode_append(&digest, &mut key);
+            key.push('-');
+            key += itoa::Buffer::new().format(if ViewBug::MergedDuplicates.is_planted() { 0 } else { copy });
+            self.note(vec![Value::String(key)], row, weight.signum(), out)?;
+            if self.unpublished.bytes() > out.state.held_bytes_max() {
                 self.unpublished.store(out.state)?;
             }
         }
@@ -146,120 +184,82 @@ impl ResultRows {
         let mut rows = StateCursor::within(prefix);
         while let Some((key, _)) = rows.next(state)? {
             if self.unpublished.get(&key[prefix.len()..], state)?.is_none() {
-                publish(&key[prefix.len()..], None, state)?;
+                publish_copied(&key[prefix.len()..], None, state)?;
             }
         }
+        state.forget_order(StateMap::PUBLISHED);
         Ok(())
     }
-}
 
-/// Returns None in place of a value that is too large for the topic, and counts its row as failed.
-///
-/// The limit can change before the row is retracted. So the state names the keys that were counted.
-fn admitted(key: &[u8], value: Option<Vec<u8>>, state: &mut ViewState) -> Done<Option<Vec<u8>>> {
-    let state_key = || [StateMap::OVERSIZED.prefix(), key].concat();
-    if state.get(StateMap::FAILURES.prefix())?.is_some()
-        && let Some(why) = state.get(&state_key())?.map(|reason| bad(String::from_utf8_lossy(reason)))
-    {
-        count_failure(&why, -1, state)?;
-        state.set(&state_key(), None)?;
+    fn publish_changes(&mut self, publication: Publication, state: &mut ViewState) -> Done {
+        let layout = self.layout;
+        self.unpublished.drain(state, |key, changes, state| {
+            let Some(changes) = changes else { return Ok(()) };
+            let (had_value, value) = outcome(changes)?;
+            match (layout, publication) {
+                (ResultLayout::Copied | ResultLayout::Growing, _) => publish_copied(key, value.as_deref(), state),
+                (ResultLayout::Derived, Publication::Replacement) => {
+                    publish_copied(key, value.as_deref(), state)?;
+                    state.set(&published_key(key), None)
+                }
+                (ResultLayout::Derived, _) => publish_derived(key, had_value, value.as_deref(), state),
+            }
+        })
     }
-    let bytes = value.as_ref().map_or(0, |value| key.len() + value.len());
-    let bytes_max = state.store.record_bytes_max(bytes)?;
-    if bytes <= bytes_max {
-        return Ok(value);
-    }
-    let why = bad(format!(
-        "it has more than the {bytes_max} bytes of a record; select less, or raise max.message.bytes of the view's topic and REFRESH the view"
-    ));
-    count_failure(&why, 1, state)?;
-    state.set(&state_key(), Some(why.0.into_bytes())).map(|()| None)
-}
-
-fn publish(key: &[u8], value: Option<Vec<u8>>, state: &mut ViewState) -> Done {
-    let value = admitted(key, value, state)?;
-    let state_key = published_key(key);
-    if state.get(&state_key)? == value.as_deref() {
-        return Ok(());
-    }
-    state.store.publish(key, value.as_deref())?;
-    state.set(&state_key, value)
 }
 
 impl ViewOperator for ResultRows {
+    fn begin(&mut self, out: &mut Downstream<'_>) -> Done {
+        let may_grow = self.layout == ResultLayout::Growing && !has_published_rows(out.state)?;
+        if may_grow {
+            out.state.set(StateMap::GROWING.prefix(), Some(&[]))?;
+        }
+        Ok(())
+    }
+
     fn take(&mut self, _: usize, change: WeightedRow, out: &mut Downstream<'_>) -> Done {
-        let values = change.values.iter().zip(&self.types).map(|(value, [from, to])| cast(value, from, to));
-        let row = match values.collect() {
-            Ok(values) => SqlRow::Values(values),
-            Err(why) => return out.fail(&why, change.weight),
+        let weight = change.weight;
+        if weight < 0 && self.layout == ResultLayout::Growing {
+            return Err(damaged());
+        }
+        let digest = matches!(self.key, ResultKey::Digest).then(|| digest(&change.identity()));
+        let row = match self.stored_row(change.values) {
+            Ok(row) => row,
+            Err(why) => return out.fail(&why, weight),
         };
-        let key = match &self.key {
-            ResultKey::Columns(positions) => positions.iter().map(|at| row.values()[*at].clone()).collect(),
-            ResultKey::OnlyRow => vec![Value::String(ONLY_ROW.to_owned())],
-            ResultKey::Digest => return self.note_copies(&change, &row, out),
+        let key = match (&self.key, digest) {
+            (_, Some(digest)) => return self.note_copies(digest, &row, weight, out),
+            (ResultKey::Columns(positions), None) => positions.iter().map(|at| row.values()[*at].clone()).collect(),
+            (ResultKey::OnlyRow | ResultKey::Digest, None) => vec![Value::String(ONLY_ROW.to_owned())],
         };
-        self.note(key, &row, change.weight, out)
+        self.note(key, &row, weight, out)
     }
 
     fn flush(&mut self, end: StepEnd, out: &mut Downstream<'_>) -> Done {
         match end.publication {
             Publication::Nothing => return self.unpublished.store(out.state),
-            Publication::Replacement => self.delete_earlier_rows(out.state)?,
-            Publication::Changes => {}
+            Publication::Replacement if !self.is_growing(out.state)? => self.delete_earlier_rows(out.state)?,
+            Publication::Replacement | Publication::Changes => {}
         }
-        self.unpublished
-            .drain(out.state, |key, changes, state| changes.map_or(Ok(()), |it| publish(key, remaining(&it)?, state)))
+        self.fills_topic = false;
+        if self.layout == ResultLayout::Growing {
+            out.state.set(StateMap::GROWING.prefix(), Some(&[]))?;
+        }
+        self.publish_changes(end.publication, out.state)
+    }
+
+    fn withdraw_result(&mut self, out: &mut Downstream<'_>) -> Done {
+        self.unpublished.drain(out.state, |_, _, _| Ok(()))?;
+        let prefix = StateMap::OVERSIZED.prefix();
+        let mut oversized = StateCursor::within(prefix);
+        while let Some((key, _)) = oversized.next(out.state)? {
+            forget_oversized(&key[prefix.len()..], out.state)?;
+        }
+        self.fills_topic = !has_published_rows(out.state)?;
+        Ok(())
     }
 
     fn held_bytes(&self) -> usize {
         self.unpublished.bytes()
-    }
-}
-
-/// Compares the records of the result topic with the state, and writes what the topic lacks.
-pub(crate) struct ResultRepair<'a> {
-    state: &'a mut ViewState,
-    found: DeferredMap,
-}
-
-impl<'a> ResultRepair<'a> {
-    pub(super) fn new(state: &'a mut ViewState) -> ResultRepair<'a> {
-        ResultRepair { state, found: DeferredMap::new(StateMap::FOUND_IN_TOPIC) }
-    }
-
-    /// Takes the next record of the topic.
-    pub(crate) fn add(&mut self, key: &[u8], value: Option<&[u8]>) -> Done {
-        if key.len() <= KEY_BYTES_MAX {
-            self.found.insert(key.to_vec(), value.map(<[u8]>::to_vec));
-        }
-        if self.found.bytes() > self.state.bytes_max { self.found.store(self.state) } else { Ok(()) }
-    }
-
-    /// Takes the topic for what was published, because the state has been lost. Readers keep those rows until they are replaced.
-    pub(crate) fn adopt(mut self) -> Done {
-        let mut rows = StateCursor::within(StateMap::PUBLISHED.prefix());
-        while let Some((key, _)) = rows.next(self.state)? {
-            self.state.set(&key, None)?;
-        }
-        self.found.drain(self.state, |key, value, state| state.set(&published_key(key), value))
-    }
-
-    /// Returns the number of records that it has written.
-    pub(crate) fn mend(mut self) -> Done<u64> {
-        let mut written = 0;
-        let prefix = StateMap::PUBLISHED.prefix();
-        let mut rows = StateCursor::within(prefix);
-        while let Some((key, value)) = rows.next(self.state)? {
-            if self.found.get(&key[prefix.len()..], self.state)?.as_ref() != Some(&value) {
-                self.state.store.publish(&key[prefix.len()..], Some(&value))?;
-                written += 1;
-            }
-        }
-        self.found.drain(self.state, |key, value, state| {
-            let is_surplus = value.is_some() && state.get(&published_key(key))?.is_none();
-            written += u64::from(is_surplus);
-            if is_surplus { state.store.publish(key, None) } else { Ok(()) }
-        })?;
-        Ok(written)
     }
 }

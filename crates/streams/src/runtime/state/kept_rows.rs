@@ -1,7 +1,8 @@
 //! A sorted map in a state directory, for a task that writes and restores its changelog itself.
 
 use crate::stores::{
-    Bases, Checkpoint, LogIdentity, MemoryBudget, MemoryPool, MemoryShare, Place, Row, StateDir, StateError, StoreKind,
+    Bases, Checkpoint, KEY_BYTES_MAX, LogIdentity, MemoryBudget, MemoryPool, MemoryShare, Place, Row, StateDir,
+    StateError, StoreKind,
 };
 use ottla_host::Host;
 use std::ops::Bound;
@@ -19,7 +20,8 @@ pub struct KeptRows {
     state: StateDir,
     bases: Bases,
     host: Host,
-    uncommitted: MemoryShare,
+    /// The task keeps its rows in memory in place of these three layers of a store.
+    held: [MemoryShare; 3],
     fetched: MemoryShare,
 }
 
@@ -31,8 +33,8 @@ impl KeptRows {
     pub fn open(host: Host, path: &Path, memory_bytes: usize) -> Result<KeptRows, StateError> {
         let budget = MemoryBudget::shared(memory_bytes);
         let state = StateDir::open(host.disk.clone(), path, &budget)?;
-        let [uncommitted, fetched] = [MemoryPool::Uncommitted, MemoryPool::Fetched].map(|pool| budget.share(pool));
-        Ok(KeptRows { bases: state.bases(PLACE), state, host, uncommitted, fetched })
+        let held = [MemoryPool::Uncommitted, MemoryPool::Cached, MemoryPool::Unwritten].map(|pool| budget.share(pool));
+        Ok(KeptRows { bases: state.bases(PLACE), state, host, held, fetched: budget.share(MemoryPool::Fetched) })
     }
 
     /// Returns the offset behind the last change, or None if the rows have to be restored in full.
@@ -40,10 +42,17 @@ impl KeptRows {
         self.state.checkpoint(PLACE).map(|checkpoint| checkpoint.offset).filter(|offset| *offset != NO_OFFSET)
     }
 
-    /// Notes the memory of the changes that the task holds, and returns how much they may take.
+    /// Notes the memory of the rows that the task holds, and returns how much they may take.
     pub fn change_bytes_max(&self, used: usize) -> usize {
-        self.uncommitted.set(used);
-        self.uncommitted.limit()
+        let mut rest = used;
+        let mut limit = 0;
+        for share in &self.held {
+            let own = share.limit();
+            share.set(rest.min(own));
+            rest -= rest.min(own);
+            limit += own;
+        }
+        limit
     }
 
     /// Returns the memory for records that are fetched ahead.
@@ -79,23 +88,32 @@ impl KeptRows {
     /// # Errors
     /// The directory cannot be written.
     pub fn apply(&self, changes: Vec<(Vec<u8>, Option<Vec<u8>>)>, offset: Option<i64>) -> Result<(), StateError> {
-        let checkpoint = Checkpoint {
-            kind: StoreKind::Rows.number(),
-            log: LogIdentity::default(),
-            reach: None,
-            offset: offset.unwrap_or(NO_OFFSET),
-            newest: 0,
-            written_ms: 0,
-        };
         self.state.commit(self.host.clock.monotonic(), || {
             self.bases.rows.apply(|put| {
                 changes
                     .into_iter()
                     .for_each(|(key, value)| put(&key, value.map(|value| Row { value, timestamp: 0 }).as_ref()));
             });
-            self.state.mark(PLACE, checkpoint);
+            self.state.mark(PLACE, checkpoint_at(offset));
         })?;
         self.checked(())
+    }
+
+    /// Like [`KeptRows::apply`] and [`KeptRows::write`], without a copy in memory. The keys ascend.
+    ///
+    /// # Errors
+    /// The directory cannot be written, or a key is too long for a file.
+    pub fn write_sorted<'a>(
+        &self,
+        changes: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> + Clone,
+        offset: Option<i64>,
+    ) -> Result<(), StateError> {
+        // Damaged rows have been deleted, so the changes alone must not get an offset.
+        self.checked(())?;
+        if let Some((key, _)) = changes.clone().find(|(key, _)| key.len() > KEY_BYTES_MAX) {
+            return Err(self.state.unusable(format!("a key of {} bytes does not fit into a file", key.len())));
+        }
+        self.state.write_sorted(PLACE, checkpoint_at(offset), changes)
     }
 
     /// Deletes all rows.
@@ -114,5 +132,16 @@ impl KeptRows {
     /// The directory cannot be written.
     pub fn write(&self) -> Result<(), StateError> {
         self.state.write()
+    }
+}
+
+fn checkpoint_at(offset: Option<i64>) -> Checkpoint {
+    Checkpoint {
+        kind: StoreKind::Rows.number(),
+        log: LogIdentity::default(),
+        reach: None,
+        offset: offset.unwrap_or(NO_OFFSET),
+        newest: 0,
+        written_ms: 0,
     }
 }

@@ -118,9 +118,23 @@ pub(super) fn write_stores(files: &RowFiles, stores: &[(String, StoreEntry)]) ->
     maps.sort_unstable_by_key(|(prefix, _)| *prefix);
     let locked: Vec<_> = maps.iter().map(|(prefix, rows)| (*prefix, rows.read())).collect();
     let rows = locked.iter().flat_map(|(prefix, rows)| {
-        rows.in_order().into_iter().map(|(key, row)| (prefixed(*prefix, key), row.map(encode_row)))
+        rows.in_order()
+            .into_iter()
+            .map(|(key, row)| (prefixed(*prefix, key), row.map(|row| encode_row(row.timestamp, &row.value))))
     });
     files.add(entries.chain(rows).map(Ok))
+}
+
+/// Writes the checkpoint of a store at once with changes of its rows, whose keys ascend.
+pub(super) fn write_sorted<'a>(
+    files: &RowFiles,
+    name: &str,
+    store: &StoreEntry,
+    changes: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
+) -> fjall::Result<()> {
+    let entry = (prefixed(CATALOG, name.as_bytes()), Some(store.encode()));
+    let rows = changes.map(|(key, value)| (prefixed(store.shelves[0].prefix, key), value.map(|it| encode_row(0, it))));
+    files.add([entry].into_iter().chain(rows).map(Ok))
 }
 
 /// Deletes the entry and all rows of a store at once.

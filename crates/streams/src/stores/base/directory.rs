@@ -6,7 +6,7 @@
 
 mod upgrade;
 
-use super::catalog::{StoreCatalog, delete_store, write_process, write_stores};
+use super::catalog::{StoreCatalog, delete_store, write_process, write_sorted, write_stores};
 use super::error::Trouble;
 use super::files::{RowFiles, open_database};
 use super::lease::{Lease, LeasedStores};
@@ -253,6 +253,26 @@ impl StateDir {
         self.memory.set(0);
         *unwritten_since = None;
         Ok(())
+    }
+
+    /// Writes changes of a store to a file, at once with their checkpoint. Their keys ascend, and their timestamps are 0.
+    pub(crate) fn write_sorted<'a>(
+        &self,
+        place: Place<'_>,
+        checkpoint: Checkpoint,
+        changes: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
+    ) -> Result<(), StateError> {
+        // Unwritten rows would cover the new ones.
+        self.write()?;
+        let writing = self.writing.lock();
+        let name = place.name();
+        let mut store = self.catalog.lock().entry(name.clone()).clone();
+        store.checkpoint = Some(checkpoint);
+        write_sorted(&self.files(), &name, &store, changes).map_err(|error| self.failed(&error))?;
+        store.note_written();
+        self.catalog.lock().stores.insert(name, store);
+        drop(writing);
+        self.files().compact(&self.database).map_err(|error| self.failed(&error))
     }
 }
 

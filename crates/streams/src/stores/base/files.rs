@@ -47,8 +47,8 @@ pub(super) fn prefixed(prefix: MapPrefix, key: &[u8]) -> Slice {
 }
 
 /// Returns a row as a file has it: its timestamp, and its value.
-pub(super) fn encode_row(row: &Row) -> Slice {
-    [row.timestamp.to_be_bytes().as_slice(), &row.value].concat().into()
+pub(super) fn encode_row(timestamp: i64, value: &[u8]) -> Slice {
+    [&timestamp.to_be_bytes(), value].concat().into()
 }
 
 pub(super) fn decode_row(bytes: &[u8]) -> Option<Row> {

@@ -3,7 +3,7 @@
 use super::cluster::{REQUEST_BYTES_MAX, StopSignal, ViewCluster};
 use super::definition::ViewDefinition;
 use super::recovery::ViewRecovery;
-use super::store::DurableStore;
+use super::store::{DurableStore, close};
 use super::task::{ViewReport, ViewTask};
 use crate::formats::SchemaStore;
 use crate::settings::COMMIT_INTERVAL;
@@ -182,6 +182,6 @@ impl ViewThread {
             ViewRecovery { cluster: &cluster, query: &self.query, view, group }.run(store, self.schemas.clone())?;
         let mut task = ViewTask::start(&cluster, &self.query, engine, progress)?;
         let ran = task.run(&self.reports);
-        task.engine.rows.store().close().and(ran)
+        close(&mut task.engine.rows).and(ran)
     }
 }

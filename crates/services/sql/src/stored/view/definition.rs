@@ -119,7 +119,7 @@ impl ViewDefinition {
         settings: &QuerySettings,
     ) -> Checked<(StoredPlan, String)> {
         let statement = FinitePlanner::of_view(StoredSources { view: self, types, settings }).statement(select)?;
-        Ok((StoredPlan::of(&statement)?, text_signature(&statement)))
+        Ok((StoredPlan::of_text_view(&statement)?, text_signature(&statement)))
     }
 
     pub(in crate::stored) fn plan(

@@ -60,7 +60,14 @@ impl ViewRecovery<'_> {
         if last.as_ref().is_some_and(|last| last.changelog_id == own.changelog_id && last.result_id != own.result_id) {
             self.prepare_new_result(&own)?;
         }
-        self.check_result(last.as_ref(), &own, &mut rows, &mut progress)?;
+        // A new computation writes only the differences, so it needs the published rows.
+        let lacks_published = !is_resumed && rows.derives_result()?;
+        if lacks_published || !self.has_whole_result(last.as_ref(), &own, &progress)? {
+            self.repair_result(last.is_some(), &own, &mut rows, &mut progress)?;
+        }
+        progress.result_ends = own.result.values().map(|log| log.end).collect();
+        progress.result_id.clone_from(&own.result_id);
+        progress.changelog_id.clone_from(&own.changelog_id);
         if !is_resumed {
             self.delete_computation(&mut rows, &progress, last.as_ref())?;
         }
@@ -207,14 +214,8 @@ impl ViewRecovery<'_> {
         }
     }
 
-    /// Makes the result topic and the state agree, unless the topic ends where the last commit says.
-    fn check_result(
-        &self,
-        last: Option<&ViewProgress>,
-        own: &OwnTopics,
-        rows: &mut ViewRows<DurableStore>,
-        progress: &mut ViewProgress,
-    ) -> Done {
+    /// Returns whether the result topic ends where the last commit says.
+    fn has_whole_result(&self, last: Option<&ViewProgress>, own: &OwnTopics, progress: &ViewProgress) -> Done<bool> {
         let is_rolled_back = last.is_some_and(|last| {
             last.status.computation == self.view.computation && last.rollbacks != progress.rollbacks
         });
@@ -229,26 +230,29 @@ impl ViewRecovery<'_> {
                 Ok(())
             })?;
         }
-        if !agrees {
-            let mut repair = rows.repair();
-            for (place, log) in &own.result {
-                self.cluster.read(place, log.clone(), |record| {
-                    record.key.map_or(Ok(()), |key| repair.add(key, record.value))
-                })?;
-            }
-            if last.is_some() {
-                let records = repair.mend()?;
-                tracing::info!(
-                    records,
-                    "the view has compared its topic with its state, and has written the differences"
-                );
-            } else {
-                repair.adopt()?;
-            }
+        Ok(agrees)
+    }
+
+    /// Mends the topic from the state. If the state lacks the published rows, the next publication replaces those of the topic.
+    fn repair_result(
+        &self,
+        has_state: bool,
+        own: &OwnTopics,
+        rows: &mut ViewRows<DurableStore>,
+        progress: &mut ViewProgress,
+    ) -> Done {
+        let has_published_rows = has_state && !rows.derives_result()?;
+        let mut repair = rows.repair();
+        for (place, log) in &own.result {
+            self.cluster
+                .read(place, log.clone(), |record| record.key.map_or(Ok(()), |key| repair.add(key, record.value)))?;
         }
-        progress.result_ends = own.result.values().map(|log| log.end).collect();
-        progress.result_id.clone_from(&own.result_id);
-        progress.changelog_id.clone_from(&own.changelog_id);
+        if !has_published_rows {
+            progress.status.is_published = false;
+            return repair.adopt();
+        }
+        let records = repair.mend()?;
+        tracing::info!(records, "the view has compared its topic with its state, and has written the differences");
         Ok(())
     }
 

@@ -3,17 +3,25 @@
 use super::cluster::ViewCluster;
 use super::progress::ViewProgress;
 use crate::catalog::Relation;
-use crate::view::{PROGRESS_KEY, ResultRecord, StateChanges, StateRow, ViewRows, ViewStore};
+use crate::view::{PROGRESS_KEY, RowChange, StateRow, ViewRows, ViewStore};
 use ottla_client::{
     Committed, Delivery, GroupMember, NewRecord, Outcome, Record, Renewing, TopicPartition, partition_of_key,
 };
 use ottla_connector::{Done, Fault};
+use ottla_host::Monotonic;
 use ottla_streams::KeptRows;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::time::Duration;
 
 /// Records wait until they have so many bytes, and are then passed on together.
 const PORTION_BYTES: usize = 256 << 10;
+
+/// Changed rows go to a file after this time if they are more than a start reads from the changelog in a moment.
+const WRITE_MANY_AFTER: Duration = Duration::from_secs(10);
+const FEW_ROWS: usize = 10_000;
+/// Few rows wait longer, because small files make compactions rewrite much for little.
+const WRITE_FEW_AFTER: Duration = Duration::from_secs(300);
 
 pub(super) struct DurableStore {
     cluster: ViewCluster,
@@ -30,10 +38,26 @@ pub(super) struct DurableStore {
     result_bytes_max: usize,
     /// Whether that limit was read in the open transaction.
     is_limit_fresh: bool,
-    unsent: Vec<ResultRecord>,
-    unsent_bytes: usize,
+    /// The keys and values of the results that wait.
+    unsent_bytes: Vec<u8>,
+    /// For each of those results, the length of its key and of its value.
+    unsent: Vec<(usize, Option<usize>)>,
     /// The last record of each partition of the result in the open transaction.
     last_results: BTreeMap<i32, Delivery>,
+    /// The last record of progress, and the offset behind it. It is None while the changelog has later changes.
+    last_commit: Option<(Vec<u8>, i64)>,
+    files: FileProgress,
+}
+
+/// How far the rows on disk have the changelog.
+#[derive(Clone, Copy)]
+enum FileProgress {
+    Current,
+    Behind {
+        since: Monotonic,
+    },
+    /// They have changes of an open transaction. A start would have to restore them in full.
+    Spilled,
 }
 
 impl DurableStore {
@@ -56,8 +80,10 @@ impl DurableStore {
             result_bytes_max: 0,
             is_limit_fresh: false,
             unsent: Vec::new(),
-            unsent_bytes: 0,
+            unsent_bytes: Vec::new(),
             last_results: BTreeMap::new(),
+            last_commit: None,
+            files: FileProgress::Current,
         }
     }
 
@@ -106,27 +132,38 @@ impl DurableStore {
     }
 
     fn send_results(&mut self) -> Done {
-        self.unsent_bytes = 0;
+        let bytes = std::mem::take(&mut self.unsent_bytes);
+        let now_ms = self.cluster.now_ms();
         self.cluster.stop.wait(async {
-            for (key, value) in self.unsent.drain(..) {
-                let partition = partition_of_key(&key, self.result_partitions).unwrap_or(0);
+            let mut rest = &bytes[..];
+            for (key_bytes, value_bytes) in std::mem::take(&mut self.unsent) {
+                let key = rest.split_off(..key_bytes).unwrap_or_default();
+                let value = value_bytes.and_then(|length| rest.split_off(..length));
+                let partition = partition_of_key(key, self.result_partitions).unwrap_or(0);
                 let record = NewRecord::to(&self.result_topic).partition(partition).key(key).value(value);
-                self.last_results.extend(self.producer.enqueue(record).await?.map(|delivery| (partition, delivery)));
+                let delivery = self.producer.enqueue(record.timestamp(now_ms)).await?;
+                self.last_results.extend(delivery.map(|delivery| (partition, delivery)));
             }
             Done::Ok(())
         })
     }
 
-    /// Returns the delivery of the last change, or None if the transaction has failed.
-    fn send_changes(&mut self, changes: &StateChanges) -> Done<Option<Delivery>> {
+    /// Returns the delivery of the last change, or None if there is none or the transaction has failed.
+    fn send_changes(&mut self, changes: &mut dyn Iterator<Item = RowChange<'_>>) -> Done<Option<Delivery>> {
+        let now_ms = self.cluster.now_ms();
         self.cluster.stop.wait(async {
             let mut last = None;
             for (key, value) in changes {
-                let record = NewRecord::to(&self.changelog.topic).partition(0).key(&key[..]).value(value.as_deref());
+                self.last_commit = None;
+                let record = NewRecord::to(&self.changelog.topic).partition(0).key(key).value(value).timestamp(now_ms);
                 last = self.producer.enqueue(record).await?;
             }
             Done::Ok(last)
         })
+    }
+
+    fn now(&self) -> Monotonic {
+        self.cluster.consuming.host().clock.monotonic()
     }
 
     /// Notes where the results of the open transaction end.
@@ -145,22 +182,26 @@ impl DurableStore {
             Done::Ok(())
         })
     }
+}
 
-    /// Aborts what is not committed, and writes the rows on disk.
-    pub(super) fn close(&mut self) -> Done {
-        // The next start aborts the transaction in any case.
-        drop(ottla_client::Wait::wait(self.producer.abort()));
-        Ok(self.local.write()?)
+/// Aborts what is not committed, and writes the last commit to the disk.
+pub(super) fn close(rows: &mut ViewRows<DurableStore>) -> Done {
+    let store = rows.store();
+    // The next start aborts the transaction in any case.
+    drop(ottla_client::Wait::wait(store.producer.abort()));
+    match (&store.last_commit, store.files) {
+        (Some(_), FileProgress::Behind { .. } | FileProgress::Spilled) => rows.write_last_commit(),
+        (None, _) | (_, FileProgress::Current) => Ok(store.local.write()?),
     }
 }
 
-/// Commits a step. The rows on disk get its changes afterwards, so they are never ahead of the changelog.
+/// Commits a step. The rows on disk get an offset only together with all rows before it, so they are never ahead of that offset.
 pub(super) fn commit(rows: &mut ViewRows<DurableStore>, progress: &mut ViewProgress) -> Done {
-    let mut changes = rows.take_changes();
+    rows.log_changes()?;
     let store = rows.store();
     store.await_results(&mut progress.result_ends)?;
-    changes.push((PROGRESS_KEY.to_vec(), Some(serde_json::to_vec(progress)?)));
-    let last = store.send_changes(&changes)?;
+    let encoded = serde_json::to_vec(progress)?;
+    let last = store.send_changes(&mut [(PROGRESS_KEY, Some(&encoded[..]))].into_iter())?;
     let mut offsets = progress.group_offsets();
     offsets.retain(|place, offset| store.group_offsets.get(place) != Some(offset));
     let offset = store.cluster.stop.wait(async {
@@ -176,7 +217,11 @@ pub(super) fn commit(rows: &mut ViewRows<DurableStore>, progress: &mut ViewProgr
     })?;
     store.group_offsets.extend(offsets);
     store.is_limit_fresh = false;
-    Ok(store.local.apply(changes, offset.map(|offset| offset + 1))?)
+    store.last_commit = offset.map(|offset| (encoded, offset + 1));
+    if let FileProgress::Current = store.files {
+        store.files = FileProgress::Behind { since: store.now() };
+    }
+    rows.maintain()
 }
 
 impl ViewStore for DurableStore {
@@ -205,18 +250,32 @@ impl ViewStore for DurableStore {
         self.local.change_bytes_max(used)
     }
 
-    /// Until the commit, the rows on disk are those of no offset. So a kill meanwhile has them restored in full.
-    fn spill(&mut self, changes: StateChanges) -> Done {
-        if changes.is_empty() {
-            return Ok(());
-        }
-        self.send_changes(&changes)?;
-        Ok(self.local.apply(changes, None)?)
+    fn log(&mut self, changes: &mut dyn Iterator<Item = RowChange<'_>>) -> Done {
+        self.send_changes(changes).map(drop)
+    }
+
+    fn write(&mut self, rows: &[RowChange<'_>]) -> Done {
+        let progress = self.last_commit.as_ref().map(|(progress, _)| (PROGRESS_KEY, Some(&progress[..])));
+        let offset = self.last_commit.as_ref().map(|(_, offset)| *offset);
+        self.local.write_sorted(progress.into_iter().chain(rows.iter().copied()), offset)?;
+        self.files = if offset.is_some() { FileProgress::Current } else { FileProgress::Spilled };
+        Ok(())
+    }
+
+    fn is_write_due(&self, rows: usize) -> bool {
+        let wait = if rows > FEW_ROWS { WRITE_MANY_AFTER } else { WRITE_FEW_AFTER };
+        self.last_commit.is_some()
+            && match self.files {
+                FileProgress::Current => false,
+                FileProgress::Behind { since } => self.now() >= since + wait,
+                FileProgress::Spilled => true,
+            }
     }
 
     fn publish(&mut self, key: &[u8], value: Option<&[u8]>) -> Done {
-        self.unsent_bytes += key.len() + value.map_or(0, <[u8]>::len);
-        self.unsent.push((key.to_vec(), value.map(<[u8]>::to_vec)));
-        if self.unsent_bytes >= PORTION_BYTES { self.send_results() } else { Ok(()) }
+        self.unsent_bytes.extend_from_slice(key);
+        self.unsent_bytes.extend_from_slice(value.unwrap_or_default());
+        self.unsent.push((key.len(), value.map(<[u8]>::len)));
+        if self.unsent_bytes.len() >= PORTION_BYTES { self.send_results() } else { Ok(()) }
     }
 }

@@ -293,6 +293,9 @@ impl<'a> ViewTask<'a> {
     fn discover(&mut self) -> Done {
         self.discovered_at = self.now();
         self.has_changes |= self.note_positions() || self.now() >= self.renewed_at + RENEWAL_INTERVAL;
+        if !self.has_changes {
+            self.engine.rows.maintain()?;
+        }
         self.note_fetched_ends();
         self.check_own_topics()?;
         for name in Vec::from_iter(self.progress.inputs.keys().cloned()) {

@@ -61,7 +61,7 @@ enum TieOrder {
 pub(super) enum Accumulator {
     Total(Value),
     /// The numbers of finite values, of NaN and of both infinities. The sums are those of x, x², y, y² and xy, as far as needed.
-    Moments([i64; 4], Vec<ExactSum>),
+    Moments(Box<[i64; 4]>, Box<[ExactSum]>),
     /// The order of each is its whole sort key. There are none if the state has all rows.
     Winners(Vec<WeightedRow>),
 }
@@ -141,6 +141,13 @@ impl ViewAggregate {
         matches!(self.method, AggregateMethod::FirstRows(RowRanking { count: usize::MAX, .. }))
     }
 
+    /// Returns whether its result follows from the partial states of any division of the rows.
+    pub(in crate::view) fn has_partials(&self) -> bool {
+        let is_extreme = matches!(self.name(), "MIN" | "MAX" | "BOOL_AND" | "BOOL_OR");
+        let is_plain = !self.is_distinct && self.site.modifiers.order.is_empty() && !self.site.marks_subtotals();
+        is_plain && (is_extreme || !matches!(self.method, AggregateMethod::FirstRows(_)))
+    }
+
     pub(super) fn accumulator(&self, stored: Value) -> Option<Accumulator> {
         let parts = match (&self.method, stored) {
             (AggregateMethod::Total, total) => return Some(Accumulator::Total(total)),
@@ -149,9 +156,9 @@ impl ViewAggregate {
         };
         if let AggregateMethod::Moments(usage) = self.method {
             let part = |at: usize| parts.get(at).unwrap_or(&Value::Null);
-            let counts = std::array::from_fn(|at| part(at).as_i64().unwrap_or(0));
+            let counts: [i64; 4] = std::array::from_fn(|at| part(at).as_i64().unwrap_or(0));
             let sums = (0..usage.sums()).map(|at| ExactSum::of_stored(part(counts.len() + at)));
-            return Some(Accumulator::Moments(counts, sums.collect::<Option<_>>()?));
+            return Some(Accumulator::Moments(Box::new(counts), sums.collect::<Option<_>>()?));
         }
         let winner = |part| {
             let Value::Struct(mut values) = part else { return None };
@@ -197,6 +204,33 @@ impl ViewAggregate {
         Ok(())
     }
 
+    /// Like [`ViewAggregate::add`] for the rows that a partial state stands for.
+    pub(super) fn add_partial(
+        &self,
+        accumulator: &mut Accumulator,
+        partial: &Value,
+        change: &WeightedRow,
+        prefix: impl FnOnce(&[u8]) -> Vec<u8>,
+        out: &mut Downstream<'_>,
+    ) -> Done {
+        let weight = if ViewBug::UnweightedPartial.is_planted() { change.weight.signum() } else { change.weight };
+        match accumulator {
+            Accumulator::Total(_) if *partial == Value::Null => {}
+            Accumulator::Total(total) => *total = added(total, partial, weight).ok_or_else(damaged)?,
+            Accumulator::Moments(counts, sums) => {
+                let Some(Accumulator::Moments(own_counts, own_sums)) = self.accumulator(partial.clone()) else {
+                    return Err(damaged());
+                };
+                counts.iter_mut().zip(*own_counts).for_each(|(count, own)| *count += own * weight);
+                sums.iter_mut().zip(&own_sums).for_each(|(sum, own)| sum.add(own, weight));
+            }
+            Accumulator::Winners(_) => {
+                return self.add(accumulator, std::slice::from_ref(partial), change, prefix, out);
+            }
+        }
+        Ok(())
+    }
+
     fn arguments<'a>(&self, operands: &'a [Value]) -> &'a [Value] {
         &operands[..operands.len() - self.site.modifiers.order.len()]
     }
@@ -204,14 +238,14 @@ impl ViewAggregate {
     pub(super) fn result(
         &self,
         accumulator: &Accumulator,
-        rows: &RowBag,
-        out: &Downstream<'_>,
+        rows: impl FnOnce() -> RowBag,
+        out: &mut Downstream<'_>,
     ) -> Done<Computed<Value>> {
         let state = match (&self.method, accumulator) {
             (_, Accumulator::Total(total)) => total.clone(),
             (AggregateMethod::Moments(usage), Accumulator::Moments(counts, sums)) => usage.state(counts, sums),
             (AggregateMethod::FirstRows(ranking), Accumulator::Winners(winners)) => {
-                self.state_of(self.first_rows(ranking, winners, rows, out)?, ranking)
+                self.state_of(self.first_rows(ranking, winners, &rows(), out)?, ranking)
             }
             _ => unreachable!("each method makes its own accumulator"),
         };
@@ -223,7 +257,7 @@ impl ViewAggregate {
         ranking: &RowRanking,
         winners: &[WeightedRow],
         bag: &RowBag,
-        out: &Downstream<'_>,
+        out: &mut Downstream<'_>,
     ) -> Done<Vec<WeightedRow>> {
         if !self.keeps_rows() {
             return Ok(winners.to_vec());
@@ -266,18 +300,30 @@ impl ViewAggregate {
 }
 
 impl Accumulator {
-    pub(super) fn stored(self) -> Value {
+    /// Returns its form in the state, unless it has winners.
+    pub(super) fn sums(&self) -> Option<Value> {
+        match self {
+            Accumulator::Total(total) => Some(total.clone()),
+            Accumulator::Moments(counts, sums) => Some(stored_moments(**counts, sums)),
+            Accumulator::Winners(_) => None,
+        }
+    }
+
+    /// Returns its form in the state. It cannot be used afterwards.
+    pub(super) fn take_stored(&mut self) -> Value {
         let winner = |row: WeightedRow| {
             Value::Struct([row.values, vec![Value::Int64(row.weight), Value::Bytes(row.order)]].concat())
         };
         match self {
-            Accumulator::Total(total) => total,
-            Accumulator::Moments(counts, sums) => {
-                Value::Array(counts.map(Value::Int64).into_iter().chain(sums.iter().map(ExactSum::stored)).collect())
-            }
-            Accumulator::Winners(winners) => Value::Array(winners.into_iter().map(winner).collect()),
+            Accumulator::Total(total) => std::mem::take(total),
+            Accumulator::Moments(counts, sums) => stored_moments(**counts, sums),
+            Accumulator::Winners(winners) => Value::Array(winners.drain(..).map(winner).collect()),
         }
     }
+}
+
+fn stored_moments(counts: [i64; 4], sums: &[ExactSum]) -> Value {
+    Value::Array(counts.map(Value::Int64).into_iter().chain(sums.iter().map(ExactSum::stored)).collect())
 }
 
 impl RowRanking {

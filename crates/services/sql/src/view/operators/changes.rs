@@ -76,7 +76,7 @@ impl ViewOperator for ChangeScan {
             }
         };
         if std::mem::take(&mut history.has_changed) {
-            out.state.set(map.prefix(), Some(serde_json::to_vec(history)?))?;
+            out.state.set(map.prefix(), Some(&serde_json::to_vec(history)?))?;
         }
         Ok(outcome)
     }

@@ -14,9 +14,6 @@ use std::collections::BTreeMap;
 /// The most characters that the state keeps of the reason for which a row fails.
 const REASON_CHARS_MAX: usize = 300;
 
-/// The changes in one operator's memory may take this part of the memory for changes.
-const OPERATOR_PART: usize = 4;
-
 /// The values of `NOW()` in one computation of a view.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct ViewClock {
@@ -102,6 +99,16 @@ pub(in crate::view) trait ViewOperator {
         Ok(())
     }
 
+    /// Begins to replace the topic's rows by a derived result: retracts and forgets all that it has passed on of that result.
+    fn withdraw_result(&mut self, _out: &mut Downstream<'_>) -> Done {
+        Ok(())
+    }
+
+    /// Passes on all its rows, if it holds the result.
+    fn derive_result(&mut self, _out: &mut Downstream<'_>) -> Done {
+        Ok(())
+    }
+
     /// Returns the memory that `flush` would free.
     fn held_bytes(&self) -> usize {
         0
@@ -143,10 +150,14 @@ pub(in crate::view) fn run_at<T>(
     let OperatorNode { operator, readers } = node;
     let out = &mut Downstream { state: from.state, rules: from.rules, later, first: position + 1, readers };
     let result = call(&mut **operator, out)?;
-    if operator.held_bytes() > out.state.bytes_max / OPERATOR_PART {
+    if operator.held_bytes() > out.state.held_bytes_max() {
         operator.flush(StepEnd { is_caught_up: false, publication: Publication::Nothing }, out)?;
     }
     Ok(result)
+}
+
+pub(super) fn too_many_rows() -> Fault {
+    Fault::stuck("a join has more rows than a BIGINT counts; add a condition to it")
 }
 
 /// Like [`Downstream::fail`].

@@ -1,24 +1,51 @@
 //! `GROUP BY`. A group is read once in a step, takes all its changes in memory, and is passed on once.
 //!
-//! The entry of a group has its keys, the number of its rows, the results that were passed on, and its accumulators.
+//! The entry of a group has its keys, the number of its rows, the results that were passed on, and its accumulators. Groups that
+//! hold the result of the view store no results, and pass nothing on before the first publication.
 
 use super::aggregates::{Accumulator, ViewAggregate};
-use super::flow::{Downstream, StepEnd, ViewOperator};
+use super::flow::{Downstream, StepEnd, ViewOperator, too_many_rows};
+use super::partials::PartialGroup;
+use super::touched::{GroupDescription, GroupTotals, TouchedGroups};
 use crate::expression::Expression;
 use crate::finite::{rollup_levels, subtotal_keys};
 use crate::plan::Grouping;
-use crate::types::{Computed, SqlType, bad, row_bytes};
+use crate::topology::read_values;
+use crate::types::{SqlType, bad, row_bytes};
 use crate::view::planted::ViewBug;
-use crate::view::state::{RowBag, StateMap, WeightedRow, damaged, grouped_by_time};
-use foldhash::HashMap;
+use crate::view::state::{RowBag, StateCursor, StateMap, WeightedRow, damaged, write_grouped};
+use ottla_connector::data::BadRecord;
 use ottla_connector::{Done, Value};
-use std::collections::hash_map::Entry;
 use std::ops::Range;
 
 /// An estimate of the memory of an accumulator with its result.
 const ACCUMULATOR_BYTES: usize = 192;
 
+/// What a group operator does beside `GROUP BY`. The default is nothing.
+#[derive(Clone, Copy, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(in crate::view) struct GroupRole {
+    /// The column with a [`PartialGroup`], which stands for the rows and the operands of the aggregates.
+    pub(in crate::view) partials_at: Option<usize>,
+    /// Whether each group is passed on as its keys and a [`PartialGroup`].
+    pub(in crate::view) gives_partials: bool,
+    /// Whether only operators without state follow, so that the result of the view can be derived from these groups.
+    pub(in crate::view) holds_result: bool,
+}
+
 pub(in crate::view) struct GroupOperator {
+    rule: GroupRule,
+    touched: TouchedGroups,
+    bytes: usize,
+    /// The keys of a change, and then the operands of its aggregates.
+    operands: Vec<Value>,
+    /// The bytes of the keys of a change.
+    name: Vec<u8>,
+    /// The accumulators of a group that is read.
+    read: Vec<Accumulator>,
+}
+
+struct GroupRule {
     keys: Vec<Expression>,
     types: Vec<SqlType>,
     aggregates: Vec<ViewAggregate>,
@@ -28,18 +55,22 @@ pub(in crate::view) struct GroupOperator {
     total: Option<Vec<Value>>,
     map: StateMap,
     keeps_order: bool,
-    touched: HashMap<Vec<u8>, TouchedGroup>,
-    bytes: usize,
-    /// The keys of a change, and then the operands of its aggregates.
-    operands: Vec<Value>,
+    role: GroupRole,
 }
 
-struct TouchedGroup {
-    key: Vec<Value>,
+/// What a change adds to each of its groups.
+#[derive(Clone, Copy)]
+struct GroupInput<'a> {
+    change: &'a WeightedRow,
     rows: i64,
-    /// A struct with the results that were passed on, or the reason for which they failed. It is null for a new group.
-    shown: Value,
-    accumulators: Vec<Accumulator>,
+    /// The operands of all aggregates, or one partial state for each. There are none if the rows have failed.
+    operands: Option<&'a [Value]>,
+}
+
+impl GroupRole {
+    pub(in crate::view) fn is_plain(&self) -> bool {
+        *self == GroupRole::default()
+    }
 }
 
 impl GroupOperator {
@@ -54,95 +85,160 @@ impl GroupOperator {
         let nulls = vec![Value::Null; grouping.keys.len()];
         let total = (rollup.len() == nulls.len()).then(|| subtotal_keys(&nulls, &levels).next().unwrap_or_default());
         let types = grouping.keys.iter().map(|key| key.of.clone()).collect();
-        let (touched, operands) = Default::default();
-        GroupOperator {
-            keys: grouping.keys.clone(),
-            types,
-            aggregates,
-            levels,
-            total,
-            map,
-            keeps_order,
-            touched,
-            bytes: 0,
-            operands,
-        }
+        let keys = grouping.keys.clone();
+        let rule = GroupRule { keys, types, aggregates, levels, total, map, keeps_order, role: GroupRole::default() };
+        let (touched, operands, name, read) = Default::default();
+        GroupOperator { rule, touched, bytes: 0, operands, name, read }
     }
 
-    /// Adds a change to a group. Its operands stand behind the keys.
-    fn add(&mut self, key: &[Value], operands: &[Value], change: &WeightedRow, out: &mut Downstream<'_>) -> Done {
-        let mut touched = match self.touched.entry(grouped_by_time(key, &self.types, out.rules.times)) {
-            Entry::Occupied(known) => known,
-            Entry::Vacant(new) => {
-                let stored = out.state.values(&self.map.key(&[new.key()]))?;
-                self.bytes +=
-                    2 * row_bytes(stored.as_deref().unwrap_or(key)) + ACCUMULATOR_BYTES * self.aggregates.len();
-                new.insert_entry(TouchedGroup::of(key, stored, &self.aggregates).ok_or_else(damaged)?)
-            }
-        };
-        let mut accumulators = std::mem::take(&mut touched.get_mut().accumulators);
-        let mut operands = operands;
-        for (at, (aggregate, accumulator)) in self.aggregates.iter().zip(&mut accumulators).enumerate() {
-            let Some(own) = operands.split_off(..aggregate.operands.len()).filter(|_| change.weight != 0) else {
-                break;
-            };
-            aggregate.add(
-                accumulator,
-                own,
-                change,
-                |member| aggregate_key(self.map, touched.key(), at, member),
-                out,
-            )?;
+    pub(in crate::view) fn with_role(mut self, role: GroupRole) -> GroupOperator {
+        self.rule.total.take_if(|_| role.gives_partials);
+        self.rule.role = role;
+        self
+    }
+
+    fn add(&mut self, key: &[Value], input: GroupInput<'_>, out: &mut Downstream<'_>) -> Done {
+        self.name.clear();
+        write_grouped(key, &self.rule.types, out.rules.times, &mut self.name);
+        let position = self.touched.find(&self.name).map_or_else(|| self.touch(key, out), Ok)?;
+        self.rule.add(self.touched.totals(position, self.rule.aggregates.len()), input, out)
+    }
+
+    /// Reads the group with the present name, and returns its position.
+    fn touch(&mut self, key: &[Value], out: &mut Downstream<'_>) -> Done<usize> {
+        let GroupOperator { rule, touched, name, bytes, read, .. } = self;
+        let stored = out.state.values(&rule.map.key(&[name]))?;
+        *bytes += 2 * row_bytes(stored.as_deref().unwrap_or(key)) + ACCUMULATOR_BYTES * rule.aggregates.len();
+        let is_stored = stored.is_some();
+        let entry = stored.unwrap_or_else(|| vec![Value::Struct(key.to_vec()), Value::Int64(0)]);
+        let (mut group, mut rows) = rule.read_entry(entry, read).ok_or_else(damaged)?;
+        if is_stored && rule.role.holds_result && rule.passes_on(out)? {
+            group.shown = rule.results(&group.key, &GroupTotals { name, rows: &mut rows, accumulators: read }, out)?;
         }
-        touched.get_mut().accumulators = accumulators;
-        touched.get_mut().rows += change.weight;
+        Ok(touched.insert(name, rows, group, read))
+    }
+
+    /// Computes the keys and the operands of a change. Returns the first failure, whose value is null.
+    fn compute(&self, row: &[Value], values: &mut Vec<Value>, out: &Downstream<'_>) -> Option<BadRecord> {
+        let aggregates = self.rule.aggregates.iter().filter(|_| self.rule.role.partials_at.is_none());
+        let mut failure = None;
+        values.clear();
+        for operand in self.rule.keys.iter().chain(aggregates.flat_map(|aggregate| &aggregate.operands)) {
+            values.push(operand.evaluate(row, out.evaluation()).unwrap_or_else(|why| {
+                failure.get_or_insert(why);
+                Value::Null
+            }));
+        }
+        failure
+    }
+}
+
+impl GroupRule {
+    /// Returns a group with the number of its rows, and replaces `accumulators` by its own.
+    fn read_entry(&self, entry: Vec<Value>, accumulators: &mut Vec<Accumulator>) -> Option<(GroupDescription, i64)> {
+        let mut parts = entry.into_iter();
+        let (Value::Struct(key), Value::Int64(rows)) = (parts.next()?, parts.next()?) else { return None };
+        let shown = parts.next().unwrap_or_default();
+        accumulators.clear();
+        for aggregate in &self.aggregates {
+            accumulators.push(aggregate.accumulator(parts.next().unwrap_or_default())?);
+        }
+        Some((GroupDescription { key, shown }, rows))
+    }
+
+    /// Returns whether the later operators have the rows of the groups.
+    fn passes_on(&self, out: &mut Downstream<'_>) -> Done<bool> {
+        Ok(!self.role.holds_result || out.state.get(StateMap::DERIVED.prefix())?.is_some())
+    }
+
+    fn add(&self, totals: GroupTotals<'_>, input: GroupInput<'_>, out: &mut Downstream<'_>) -> Done {
+        let GroupTotals { name, rows, accumulators } = totals;
+        *rows = rows.checked_add(input.rows).ok_or_else(too_many_rows)?;
+        let Some(mut operands) = input.operands else { return Ok(()) };
+        for (at, (aggregate, accumulator)) in self.aggregates.iter().zip(accumulators).enumerate() {
+            let prefix = |member: &[u8]| aggregate_key(self.map, name, at, member);
+            if self.role.partials_at.is_some() {
+                let partial = operands.split_off_first().ok_or_else(damaged)?;
+                aggregate.add_partial(accumulator, partial, input.change, prefix, out)?;
+            } else {
+                let own = operands.split_off(..aggregate.operands.len()).ok_or_else(damaged)?;
+                aggregate.add(accumulator, own, input.change, prefix, out)?;
+            }
+        }
         Ok(())
     }
 
-    fn results(&self, name: &[u8], group: &TouchedGroup, out: &Downstream<'_>) -> Done<Value> {
+    fn results(&self, key: &[Value], totals: &GroupTotals<'_>, out: &mut Downstream<'_>) -> Done<Value> {
         let mut results = Vec::with_capacity(self.aggregates.len());
-        let level = group.key.get(self.keys.len()).and_then(|level| self.levels.get(level.as_i64()? as usize));
-        for (at, (aggregate, accumulator)) in self.aggregates.iter().zip(&group.accumulators).enumerate() {
-            if let Some(mark) = level.and_then(|kept| aggregate.subtotal_mark(&self.keys, kept)) {
-                results.push(mark);
+        let behind_keys = key.get(self.keys.len());
+        let level = behind_keys.and_then(|level| self.levels.get(level.as_i64()? as usize));
+        for (at, (aggregate, accumulator)) in self.aggregates.iter().zip(&*totals.accumulators).enumerate() {
+            let mark = level.and_then(|kept| aggregate.subtotal_mark(&self.keys, kept));
+            if let Some(known) = mark.or_else(|| self.role.gives_partials.then(|| accumulator.sums()).flatten()) {
+                results.push(known);
                 continue;
             }
-            match aggregate.result(accumulator, &RowBag(aggregate_key(self.map, name, at, &[])), out)? {
+            match aggregate.result(accumulator, || RowBag(aggregate_key(self.map, totals.name, at, &[])), out)? {
                 Ok(result) => results.push(result),
                 Err(_) if out.evaluation().is_lenient => results.push(Value::Null),
                 Err(why) => return Ok(Value::String(format!("{}: {why}", aggregate.name()))),
             }
         }
+        if self.role.gives_partials {
+            let failure = behind_keys.and_then(Value::as_str);
+            results = vec![PartialGroup { rows: *totals.rows, failure, states: &results }.value()];
+        }
         Ok(Value::Struct(results))
     }
 
-    fn settle(&self, name: &[u8], mut group: TouchedGroup, out: &mut Downstream<'_>) -> Done {
-        let exists = group.rows > 0 || self.total.as_ref() == Some(&group.key) || ViewBug::EmptyGroup.is_planted();
-        let new = if exists { self.results(name, &group, out)? } else { Value::Null };
-        if new != group.shown {
-            let old = std::mem::replace(&mut group.shown, new.clone());
-            let order = if self.keeps_order { name } else { &[] };
-            for (shown, weight) in [(old, -1), (new, 1)] {
-                match shown {
-                    Value::Struct(results) => {
-                        let values = group.key.iter().take(self.keys.len()).cloned().chain(results).collect();
-                        out.emit(WeightedRow { values, order: order.to_vec(), weight })?;
-                    }
-                    Value::String(why) => out.fail(&bad(why), weight)?,
-                    _ => {}
-                }
+    fn emit(&self, name: &[u8], key: &[Value], shown: Value, weight: i64, out: &mut Downstream<'_>) -> Done {
+        match shown {
+            Value::Struct(results) => {
+                let values = key.iter().take(self.keys.len()).cloned().chain(results).collect();
+                out.emit(WeightedRow {
+                    values,
+                    order: if self.keeps_order { name.to_vec() } else { Vec::new() },
+                    weight,
+                })
             }
+            Value::String(why) => out.fail(&bad(why), weight),
+            _ => Ok(()),
         }
-        let entry = [Value::Struct(group.key), Value::Int64(group.rows), group.shown].into_iter();
-        let entry = Vec::from_iter(entry.chain(group.accumulators.into_iter().map(Accumulator::stored)));
-        out.state.set_values(&self.map.key(&[name]), exists.then_some(&entry))
     }
 
-    fn compute(&self, row: &[Value], operands: &mut Vec<Value>, out: &Downstream<'_>) -> Computed<()> {
-        operands.clear();
-        for operand in self.keys.iter().chain(self.aggregates.iter().flat_map(|aggregate| &aggregate.operands)) {
-            operands.push(operand.evaluate(row, out.evaluation())?);
+    fn settle(
+        &self,
+        group: GroupDescription,
+        totals: GroupTotals<'_>,
+        passes_on: bool,
+        out: &mut Downstream<'_>,
+    ) -> Done {
+        let GroupDescription { key, shown } = group;
+        let exists = *totals.rows > 0 || self.total.as_ref() == Some(&key) || ViewBug::EmptyGroup.is_planted();
+        let new = if exists && passes_on { self.results(&key, &totals, out)? } else { Value::Null };
+        let stored = if self.role.holds_result { Value::Null } else { new.clone() };
+        if new != shown {
+            self.emit(totals.name, &key, shown, -1, out)?;
+            self.emit(totals.name, &key, new, 1, out)?;
         }
+        let entry = [Value::Struct(key), Value::Int64(*totals.rows), stored].into_iter();
+        let entry = Vec::from_iter(entry.chain(totals.accumulators.iter_mut().map(Accumulator::take_stored)));
+        out.state.set_values(&self.map.key(&[totals.name]), exists.then_some(&entry))
+    }
+
+    /// Passes on the row of each group in the state.
+    fn emit_all(&self, weight: i64, out: &mut Downstream<'_>) -> Done {
+        let mut entries = StateCursor::within(self.map.prefix());
+        let accumulators = &mut Vec::new();
+        while let Some((key, entry)) = entries.next(out.state)? {
+            let entry = read_values(&entry).and_then(|entry| self.read_entry(entry, accumulators));
+            let (group, mut rows) = entry.ok_or_else(damaged)?;
+            // A long name stands in the key as its digest, as it does in the keys of the aggregates.
+            let name = &key[self.map.prefix().len()..];
+            let shown = self.results(&group.key, &GroupTotals { name, rows: &mut rows, accumulators }, out)?;
+            self.emit(name, &group.key, shown, weight, out)?;
+        }
+        out.state.forget_order(self.map);
         Ok(())
     }
 }
@@ -152,38 +248,63 @@ fn aggregate_key(map: StateMap, group: &[u8], aggregate: usize, member: &[u8]) -
     map.part(1).key(&[&(aggregate as u16).to_be_bytes(), group, member])
 }
 
-impl TouchedGroup {
-    fn of(key: &[Value], stored: Option<Vec<Value>>, aggregates: &[ViewAggregate]) -> Option<TouchedGroup> {
-        let mut parts = stored.unwrap_or_else(|| vec![Value::Struct(key.to_vec()), Value::Int64(0)]).into_iter();
-        let (Value::Struct(key), Value::Int64(rows)) = (parts.next()?, parts.next()?) else { return None };
-        let shown = parts.next().unwrap_or_default();
-        let accumulators = aggregates.iter().map(|aggregate| aggregate.accumulator(parts.next().unwrap_or_default()));
-        Some(TouchedGroup { key, rows, shown, accumulators: accumulators.collect::<Option<_>>()? })
-    }
-}
-
 impl ViewOperator for GroupOperator {
     fn begin(&mut self, out: &mut Downstream<'_>) -> Done {
-        self.total.clone().map_or(Ok(()), |key| self.add(&key, &[], &WeightedRow::default(), out))
+        let input = GroupInput { change: &WeightedRow::default(), rows: 0, operands: None };
+        self.rule.total.clone().map_or(Ok(()), |key| self.add(&key, input, out))
     }
 
     fn take(&mut self, _: usize, change: WeightedRow, out: &mut Downstream<'_>) -> Done {
         let mut values = std::mem::take(&mut self.operands);
-        if let Err(why) = self.compute(&change.values, &mut values, out) {
-            return out.fail(&why, change.weight);
+        let mut failure = self.compute(&change.values, &mut values, out);
+        let (key, operands) = values.split_at(self.rule.keys.len());
+        let mut input = GroupInput { change: &change, rows: change.weight, operands: Some(operands) };
+        if let Some(at) = self.rule.role.partials_at {
+            let partial = change.values.get(at).and_then(PartialGroup::of).ok_or_else(damaged)?;
+            input.rows = partial.rows.checked_mul(change.weight).ok_or_else(too_many_rows)?;
+            input.operands = Some(partial.states);
+            failure = partial.failure.map(bad).or(failure);
         }
-        let (key, operands) = values.split_at(self.keys.len());
-        for subtotal in Vec::from_iter(subtotal_keys(key, &self.levels)) {
-            self.add(&subtotal, operands, &change, out)?;
+        match failure {
+            // A row fails only if it finds a partner in the join behind this operator.
+            Some(why) if self.rule.role.gives_partials => {
+                self.add(&[key, &[Value::String(why.0)]].concat(), GroupInput { operands: None, ..input }, out)?;
+            }
+            Some(why) => out.fail(&why, input.rows)?,
+            None => {
+                if !self.rule.levels.is_empty() {
+                    let subtotals = Vec::from_iter(subtotal_keys(key, &self.rule.levels));
+                    subtotals.iter().try_for_each(|subtotal| self.add(subtotal, input, out))?;
+                }
+                self.add(key, input, out)?;
+            }
         }
-        self.add(key, operands, &change, out)?;
         self.operands = values;
         Ok(())
     }
 
-    fn flush(&mut self, _: StepEnd, out: &mut Downstream<'_>) -> Done {
+    fn flush(&mut self, end: StepEnd, out: &mut Downstream<'_>) -> Done {
         self.bytes = 0;
-        std::mem::take(&mut self.touched).into_iter().try_for_each(|(name, group)| self.settle(&name, group, out))
+        let passes_on = self.rule.passes_on(out)?;
+        let rule = &self.rule;
+        self.touched.drain(rule.aggregates.len(), |group, totals| rule.settle(group, totals, passes_on, out))?;
+        if end.is_caught_up {
+            self.touched = TouchedGroups::default();
+        }
+        Ok(())
+    }
+
+    fn withdraw_result(&mut self, out: &mut Downstream<'_>) -> Done {
+        let is_shown = self.rule.role.holds_result && self.rule.passes_on(out)?;
+        if is_shown && !ViewBug::RepeatedResult.is_planted() { self.rule.emit_all(-1, out) } else { Ok(()) }
+    }
+
+    fn derive_result(&mut self, out: &mut Downstream<'_>) -> Done {
+        if !self.rule.role.holds_result {
+            return Ok(());
+        }
+        out.state.set(StateMap::DERIVED.prefix(), Some(&[]))?;
+        self.rule.emit_all(1, out)
     }
 
     fn held_bytes(&self) -> usize {

@@ -1,70 +1,154 @@
 //! Joins, with the rows of both sides in the state by their keys. Each change meets the present rows of the other side.
+//!
+//! The rows that a change has met stay decoded until the step ends or their own side changes, so a frequent key is read once.
 
-use super::flow::{Downstream, ViewOperator};
+use super::flow::{Downstream, StepEnd, ViewOperator, too_many_rows};
 use crate::expression::meets;
 use crate::finite::HashJoin;
+use crate::types::Computed;
 use crate::view::planted::ViewBug;
 use crate::view::state::{BagEntry, RowBag, StateMap, WeightedRow, grouped};
-use ottla_connector::{Done, Fault, Value};
+use foldhash::HashMap;
+use ottla_connector::{Done, Value};
+
+/// The memory of a key in a hash table, and of a decoded row, beside their bytes.
+const ENTRY_BYTES: usize = 128;
 
 pub(in crate::view) struct JoinOperator {
-    pub(in crate::view) join: HashJoin,
-    pub(in crate::view) map: StateMap,
-    pub(in crate::view) keeps_order: bool,
+    rule: JoinRule,
+    /// For each side, all rows of some keys.
+    decoded: [HashMap<Vec<u8>, Vec<BagEntry>>; 2],
+    bytes: usize,
+}
+
+struct JoinRule {
+    join: HashJoin,
+    map: StateMap,
+    keeps_order: bool,
+}
+
+/// A change that meets the rows of the other side.
+struct JoinProbe {
+    side: usize,
+    own: BagEntry,
+    /// Its values at their place in a joined row. Each partner lends its own values to that row while the conditions are tested.
+    pair: Vec<Value>,
+}
+
+impl JoinOperator {
+    pub(in crate::view) fn new(join: HashJoin, map: StateMap, keeps_order: bool) -> JoinOperator {
+        JoinOperator { rule: JoinRule { join, map, keeps_order }, decoded: Default::default(), bytes: 0 }
+    }
+
+    /// Has a change meet the rows in the state, and keeps those unless they are too many.
+    fn meet_stored(&mut self, key: Vec<u8>, probe: &mut JoinProbe, out: &mut Downstream<'_>) -> Done {
+        let mut kept = Some(Vec::new());
+        let mut bytes = ENTRY_BYTES + key.len();
+        let mut others = self.rule.bag(1 - probe.side, &key).rows();
+        while let Some(mut other) = others.next(out.state)? {
+            self.rule.meet(probe, &mut other, out)?;
+            bytes += ENTRY_BYTES + 2 * other.row.bytes();
+            kept.take_if(|_| bytes > out.state.held_bytes_max() / 2);
+            if let Some(kept) = &mut kept {
+                kept.push(other);
+            }
+        }
+        if let Some(kept) = kept {
+            self.bytes += bytes;
+            self.decoded[1 - probe.side].insert(key, kept);
+        }
+        Ok(())
+    }
 }
 
 impl ViewOperator for JoinOperator {
     fn take(&mut self, side: usize, change: WeightedRow, out: &mut Downstream<'_>) -> Done {
         let weight = change.weight;
-        let key = match self.join.key(side, &change.values, out.evaluation()) {
+        let key = match self.rule.join.key(side, &change.values, out.evaluation()) {
             Ok(Some(key)) => grouped(&key),
-            Ok(None) => return self.pad(side, &change, weight, out),
+            Ok(None) => return self.rule.pad(side, &change, weight, out),
             Err(why) => return out.fail(&why, weight),
         };
-        let bag = |side: usize| RowBag(self.map.part(side as u8).key(&[&key]));
-        let mut own = bag(side).entry(&[], change);
-        let mut others = bag(1 - side).rows();
-        while let Some(other) = others.next(out.state)? {
-            own.partners += self.meet(side, &own.row, other, out)?;
+        if !ViewBug::StalePartners.is_planted() {
+            self.decoded[side].remove(&key);
         }
+        let mut probe = JoinProbe { side, own: self.rule.bag(side, &key).entry(&[], change), pair: Vec::new() };
+        match self.decoded[1 - side].get_mut(&key) {
+            Some(others) => others.iter_mut().try_for_each(|other| self.rule.meet(&mut probe, other, out))?,
+            None => self.meet_stored(key, &mut probe, out)?,
+        }
+        let mut own = probe.own;
         if own.partners == 0 {
-            self.pad(side, &own.row, weight, out)?;
+            self.rule.pad(side, &own.row, weight, out)?;
         }
-        own.partners *= i64::from(self.join.keeps(side));
+        own.partners *= i64::from(self.rule.join.keeps(side));
         own.add(weight, out.state)
+    }
+
+    fn flush(&mut self, _: StepEnd, _: &mut Downstream<'_>) -> Done {
+        self.decoded = Default::default();
+        self.bytes = 0;
+        Ok(())
+    }
+
+    fn held_bytes(&self) -> usize {
+        self.bytes
     }
 }
 
-impl JoinOperator {
-    /// Passes on the pairs of a change and a row of the other side. Returns the number of partners that this row stands for.
-    fn meet(&self, side: usize, change: &WeightedRow, mut other: BagEntry, out: &mut Downstream<'_>) -> Done<i64> {
-        let copies = other.row.weight;
-        let too_many = || Fault::stuck("a join has more rows than a BIGINT counts; add a condition to it");
-        let weight = change.weight.checked_mul(copies).ok_or_else(too_many)?;
-        let mut rows = [Some(change), Some(&other.row)];
-        rows.rotate_left(side);
-        let pair = self.joined(rows, weight);
+impl JoinRule {
+    fn bag(&self, side: usize, key: &[u8]) -> RowBag {
+        RowBag(self.map.part(side as u8).key(&[key]))
+    }
+
+    fn meets(&self, probe: &mut JoinProbe, other: &mut WeightedRow, out: &Downstream<'_>) -> Computed<bool> {
+        if self.join.conditions.is_empty() {
+            return Ok(true);
+        }
+        if probe.pair.is_empty() {
+            let mut rows = [Some(&probe.own.row), None];
+            rows.rotate_left(probe.side);
+            probe.pair = self.joined(rows, 0).values;
+        }
+        let lent = self.join.sides()[1 - probe.side].clone();
+        let mut swap =
+            |pair: &mut [Value]| pair.iter_mut().zip(&mut other.values).for_each(|(a, b)| std::mem::swap(a, b));
+        swap(&mut probe.pair[lent.clone()]);
+        let is_met = meets(&self.join.conditions, &probe.pair, out.evaluation());
+        swap(&mut probe.pair[lent]);
+        is_met
+    }
+
+    /// Passes on the pairs of a change and a row of the other side, and counts the partners of both.
+    fn meet(&self, probe: &mut JoinProbe, other: &mut BagEntry, out: &mut Downstream<'_>) -> Done {
+        out.state.store.check_stop()?;
         // As in a `SELECT`, a pair that fails counts as a partner.
-        let is_met = meets(&self.join.conditions, &pair.values, out.evaluation());
+        let is_met = self.meets(probe, &mut other.row, out);
         if matches!(is_met, Ok(false)) {
-            return Ok(0);
+            return Ok(());
         }
-        let is_kept = self.join.keeps(1 - side);
+        let JoinProbe { side, own, .. } = probe;
+        let copies = other.row.weight;
+        let weight = own.row.weight.checked_mul(copies).ok_or_else(too_many_rows)?;
+        let is_kept = self.join.keeps(1 - *side);
         if is_kept && other.partners == 0 {
-            self.pad(1 - side, &other.row, -copies, out)?;
+            self.pad(1 - *side, &other.row, -copies, out)?;
         }
+        let mut rows = [Some(&own.row), Some(&other.row)];
+        rows.rotate_left(*side);
         match is_met {
-            Ok(_) => out.emit(pair)?,
+            Ok(_) => out.emit(self.joined(rows, weight))?,
             Err(why) => out.fail(&why, weight)?,
         }
         if is_kept {
-            other.partners += change.weight;
+            other.partners += own.row.weight;
             other.add(0, out.state)?;
         }
         if is_kept && other.partners == 0 && !ViewBug::MissingPadding.is_planted() {
-            self.pad(1 - side, &other.row, copies, out)?;
+            self.pad(1 - *side, &other.row, copies, out)?;
         }
-        Ok(copies)
+        own.partners += copies;
+        Ok(())
     }
 
     /// Passes on a row without a partner, if the join keeps those of its side.

@@ -107,7 +107,7 @@ impl LookupOperator {
     }
 
     /// Computes the subquery as a `SELECT` does, from the few members that decide it.
-    fn outcome(&self, operands: &[Value], out: &Downstream<'_>) -> Done<Value> {
+    fn outcome(&self, operands: &[Value], out: &mut Downstream<'_>) -> Done<Value> {
         let (key, wanted) = operands.split_at(self.subquery.keys);
         let members = RowBag(self.map.part(MEMBERS).key(&[&grouped(key)]));
         let is_comparison = matches!(self.subquery.usage, SubqueryUse::Any(_));

@@ -146,7 +146,7 @@ impl KeyedScan for TableScan {
         if let Ok(SourceRow { key: SqlRow::Values(key), .. }) = self.source.read(&input, out)? {
             self.confirmed.insert(self.map.key(&[&grouped(&key)]), Some(Vec::new()));
         }
-        if self.confirmed.bytes() > out.state.bytes_max { self.confirmed.store(out.state) } else { Ok(()) }
+        if self.confirmed.bytes() > out.state.held_bytes_max() { self.confirmed.store(out.state) } else { Ok(()) }
     }
 
     fn delete_unconfirmed(&mut self, out: &mut Downstream<'_>) -> Done {

@@ -28,6 +28,8 @@ pub(super) struct OperatorGraph<'a> {
     /// The topics with which some state grows.
     pub(super) growing: BTreeSet<String>,
     pub(super) warnings: BTreeSet<String>,
+    /// Whether operators may differ from those of a view without a stored plan.
+    pub(super) is_optimizing: bool,
     /// Each with its rows once an expression has used it.
     pub(super) subqueries: Vec<(&'a RowOperator, &'a Arc<SubqueryResult>, Option<PlannedRows>)>,
 }
@@ -36,7 +38,30 @@ impl<'a> OperatorGraph<'a> {
     pub(super) fn new(subqueries: &'a [(RowOperator, Arc<SubqueryResult>)]) -> OperatorGraph<'a> {
         let subqueries = subqueries.iter().map(|(rows, result)| (rows, result, None)).collect();
         let (nodes, labels, growing, warnings) = Default::default();
-        OperatorGraph { nodes, labels, growing, warnings, subqueries }
+        OperatorGraph { nodes, labels, growing, warnings, is_optimizing: false, subqueries }
+    }
+
+    /// Returns an empty graph, in which a part of the same statement is planned only to learn about its rows.
+    pub(super) fn for_trial(&self) -> OperatorGraph<'a> {
+        let subqueries = self.subqueries.iter().map(|(rows, result, _)| (*rows, *result, None)).collect();
+        OperatorGraph { subqueries, ..OperatorGraph::new(&[]) }
+    }
+
+    /// Lets the groups behind the last operator stand for the published rows, if no operator with state lies between.
+    pub(super) fn derive_result(&mut self, mut node: usize) {
+        loop {
+            let PlanNode { operator, inputs } = &mut self.nodes[node];
+            match operator {
+                PlanOperator::Project { .. } | PlanOperator::Pick { .. } | PlanOperator::Filter { .. } => {
+                    node = inputs[0]
+                }
+                PlanOperator::Group { role, .. } => {
+                    role.holds_result = true;
+                    return;
+                }
+                _ => return,
+            }
+        }
     }
 
     /// Adds an operator behind its inputs, and returns its position. `EXPLAIN` leaves out one with an empty label.

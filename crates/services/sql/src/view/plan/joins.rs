@@ -49,7 +49,7 @@ impl<'a> OperatorGraph<'a> {
         self.pick(rows, written[0].clone().chain(left.width..left.width + written[1].len()).collect())
     }
 
-    fn add_join(
+    pub(super) fn add_join(
         &mut self,
         [left, right]: [&PlannedRows; 2],
         mut join: HashJoin,

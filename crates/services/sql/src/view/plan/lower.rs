@@ -14,7 +14,20 @@ use crate::view::planted::ViewBug;
 impl StoredPlan {
     pub(crate) fn of(statement: &FiniteStatement) -> Checked<StoredPlan> {
         let mut graph = OperatorGraph::new(&statement.subqueries);
+        graph.is_optimizing = true;
+        StoredPlan::lowered(statement, graph)
+    }
+
+    /// Returns the plan that the state of a view without a stored plan fits.
+    pub(crate) fn of_text_view(statement: &FiniteStatement) -> Checked<StoredPlan> {
+        StoredPlan::lowered(statement, OperatorGraph::new(&statement.subqueries))
+    }
+
+    fn lowered(statement: &FiniteStatement, mut graph: OperatorGraph<'_>) -> Checked<StoredPlan> {
         let rows = graph.rows(&statement.query.rows, false)?;
+        if graph.is_optimizing {
+            graph.derive_result(rows.node);
+        }
         if graph.nodes.iter().all(|node| node.operator.topic().is_none()) {
             return Err(SqlError::new("a view must read a stream, a table or a topic"));
         }
@@ -29,6 +42,7 @@ impl StoredPlan {
             lines: graph.describe(rows.node),
             warnings: graph.warnings.iter().cloned().chain(growing).collect(),
             root: rows.node,
+            only_grows: graph.is_optimizing && !rows.retracts,
             nodes: graph.nodes,
         })
     }

@@ -6,6 +6,7 @@
 
 mod clock;
 mod graph;
+mod groups;
 mod inputs;
 mod joins;
 mod keys;

@@ -15,6 +15,7 @@ use crate::view::operators::{
     OverOperator, SetOperation, StatelessStep, StreamScan, TableScan, TopOperator, UnionAll, ViewAggregate, ViewClock,
     ViewOperator,
 };
+use crate::view::result::ResultLayout;
 use crate::view::state::StateMap;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,16 +32,24 @@ pub(crate) struct ViewPlan {
     pub(crate) captured_topics: BTreeMap<String, BTreeSet<String>>,
     pub(in crate::view) nodes: Vec<OperatorNode>,
     pub(in crate::view) root: usize,
+    pub(in crate::view) layout: ResultLayout,
     /// The operators that read each topic.
     pub(in crate::view) scans: BTreeMap<String, Vec<usize>>,
 }
 
 impl ViewPlan {
     pub(crate) fn new(plan: StoredPlan, signature: String, clock: ViewClock) -> ViewPlan {
-        let StoredPlan { columns, keys, times, nodes: planned, root, lines, warnings } = plan;
+        let StoredPlan { columns, keys, times, nodes: planned, root, only_grows, lines, warnings } = plan;
         let mut nodes: Vec<OperatorNode> = Vec::new();
         let mut scans: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         let mut captured_topics: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        let holds_result =
+            |node: &PlanNode| matches!(node.operator, PlanOperator::Group { role, .. } if role.holds_result);
+        let layout = match only_grows {
+            true => ResultLayout::Growing,
+            false if planned.iter().any(holds_result) => ResultLayout::Derived,
+            false => ResultLayout::Copied,
+        };
         let used = Vec::from_iter((0..planned.len()).map(|position| fields_used_behind(&planned, position)));
         for (position, (PlanNode { operator, inputs }, used)) in planned.into_iter().zip(used).enumerate() {
             if let Some(topic) = operator.topic() {
@@ -54,7 +63,7 @@ impl ViewPlan {
             let operator = running(operator, StateMap::of_operator(position as u16), clock, used);
             nodes.push(OperatorNode { operator, readers: Vec::new() });
         }
-        ViewPlan { columns, keys, signature, times, lines, warnings, captured_topics, nodes, root, scans }
+        ViewPlan { columns, keys, signature, times, lines, warnings, captured_topics, nodes, root, layout, scans }
     }
 }
 
@@ -112,14 +121,14 @@ fn running(
         PlanOperator::Explode { arrays, keeps_order } => {
             Box::new(StatelessStep { step: RowStep::Explode(arrays), keeps_order })
         }
-        PlanOperator::Join { join, keeps_order } => Box::new(JoinOperator { join, map, keeps_order }),
+        PlanOperator::Join { join, keeps_order } => Box::new(JoinOperator::new(join, map, keeps_order)),
         PlanOperator::UnionAll { keeps_order } => Box::new(UnionAll { keeps_order }),
         PlanOperator::SetOperation { operators, types, keeps_order } => {
             Box::new(SetOperation { operators, types: types.into(), map, keeps_order })
         }
-        PlanOperator::Group { keys, aggregates, rollup, retracts, keeps_order } => {
+        PlanOperator::Group { keys, aggregates, rollup, retracts, keeps_order, role } => {
             let aggregates = aggregates.into_iter().map(|call| ViewAggregate::new(call, retracts)).collect();
-            Box::new(GroupOperator::new(&Grouping::by(keys), &rollup, aggregates, map, keeps_order))
+            Box::new(GroupOperator::new(&Grouping::by(keys), &rollup, aggregates, map, keeps_order).with_role(role))
         }
         PlanOperator::Over { calls, partition_keys, keeps_order } => {
             Box::new(OverOperator::new(calls, partition_keys, map, keeps_order))

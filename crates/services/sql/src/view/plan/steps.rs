@@ -1,6 +1,7 @@
 //! Plans the operators with one input.
 
 use super::graph::{OperatorGraph, PlannedRows};
+use super::groups::GroupRequest;
 use super::inputs::RowPlanner;
 use super::keys::{KeyColumns, UniqueKeys, column_of, primary_key, source_of};
 use super::stored::PlanOperator;
@@ -8,11 +9,9 @@ use crate::error::{Checked, Span};
 use crate::expression::{Expression, Operator};
 use crate::finite::{RowOperator, RowStep};
 use crate::functions::{FunctionBody, RankFunction};
-use crate::plan::Grouping;
 use crate::syntax::tree::Comparison;
 use crate::types::SqlType;
-use crate::view::operators::{TopRule, ViewAggregate};
-use std::ops::Range;
+use crate::view::operators::{GroupRole, TopRule};
 
 pub(super) struct StepPlanner<'g, 'a> {
     pub(super) graph: &'g mut OperatorGraph<'a>,
@@ -43,7 +42,16 @@ impl StepPlanner<'_, '_> {
             }
             RowStep::Sort(..) if !self.wants_order => self.input(input, false),
             RowStep::Project(_) | RowStep::Explode(_) | RowStep::Sort(..) => self.stateless(input, step.clone()),
-            RowStep::Group(grouping, rollup) => self.group(input, grouping.clone(), rollup),
+            RowStep::Group(grouping, rollup) => {
+                let request = GroupRequest {
+                    keys: grouping.keys.clone(),
+                    aggregates: grouping.aggregates.clone(),
+                    rollup: rollup.clone(),
+                    role: GroupRole::default(),
+                    keeps_order: self.wants_order,
+                };
+                self.graph.group(input, request, self.plan_rows)
+            }
             RowStep::Over(calls) => self.over(input, calls.clone()),
             RowStep::Limit(wanted) => {
                 let rows = self.input(input, true)?;
@@ -113,37 +121,6 @@ impl StepPlanner<'_, '_> {
         };
         let node = self.graph.add(operator, &[&rows], label)?;
         self.graph.pick(PlannedRows { node, width, keys, ..rows }, kept)
-    }
-
-    fn group(&mut self, input: &RowOperator, mut grouping: Grouping, rollup: &Range<usize>) -> Checked<PlannedRows> {
-        let needs_order = grouping.aggregates.iter().any(|call| ViewAggregate::new(call.clone(), true).needs_order());
-        let rows = self.input(input, needs_order)?;
-        let rows = self.with_inputs(rows, grouping.keys.iter_mut().chain(&mut grouping.aggregates).collect())?;
-        let aggregates =
-            Vec::from_iter(grouping.aggregates.iter().map(|call| ViewAggregate::new(call.clone(), rows.retracts)));
-        let mut label = "group: keeps each group".to_owned();
-        for aggregate in aggregates.iter().filter(|aggregate| aggregate.keeps_rows()) {
-            let cost = if aggregate.reads_all_rows() { ", and each change of a group reads its rows" } else { "" };
-            label += &format!("; {} keeps the value of each row{cost}", aggregate.name());
-            self.graph.keep(&rows);
-        }
-        let count = grouping.keys.len();
-        let sources = Vec::from_iter(grouping.keys.iter().map(column_of));
-        let keys = if rollup.is_empty() {
-            rows.keys.moved(&sources).and(Some((0..count).collect()))
-        } else {
-            UniqueKeys::default()
-        };
-        let width = count + aggregates.len();
-        let operator = PlanOperator::Group {
-            keys: grouping.keys,
-            aggregates: grouping.aggregates,
-            rollup: rollup.clone(),
-            retracts: rows.retracts,
-            keeps_order: self.wants_order,
-        };
-        let node = self.graph.add(operator, &[&rows], label)?;
-        Ok(PlannedRows { node, width, retracts: true, growing: Default::default(), keys })
     }
 
     fn over(&mut self, input: &RowOperator, mut calls: Vec<Expression>) -> Checked<PlannedRows> {

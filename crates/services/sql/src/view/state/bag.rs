@@ -3,8 +3,10 @@
 //! The key of a row has the prefix of its bag, a sort key, its order and its values. The value has the count, the partners and the
 //! lengths of those parts. For a long row, the key ends with a digest, and the parts stand in the value.
 
+use super::cursor::StateCursor;
 use super::keys::{INLINE_BYTES_MAX, digest};
-use super::rows::{StateCursor, StateRow, ViewState, damaged};
+use super::rows::{ViewState, damaged};
+use super::store::StateRow;
 use crate::topology::{read_values, write_values};
 use crate::types::row_bytes;
 use ottla_connector::{Done, Value};
@@ -107,7 +109,7 @@ impl BagEntry {
             value.extend(&self.long_parts);
             value
         });
-        state.set(&self.key, value)
+        state.set(&self.key, value.as_deref())
     }
 
     /// Returns its sort key, if that is short.
@@ -133,7 +135,7 @@ fn header(value: &[u8]) -> Option<([i64; 4], &[u8])> {
 }
 
 impl BagCursor {
-    pub(in crate::view) fn next(&mut self, state: &ViewState) -> Done<Option<BagEntry>> {
+    pub(in crate::view) fn next(&mut self, state: &mut ViewState) -> Done<Option<BagEntry>> {
         self.rows.next(state)?.map(|row| BagEntry::read(row, self.prefix_bytes).ok_or_else(damaged)).transpose()
     }
 }

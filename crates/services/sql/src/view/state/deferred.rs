@@ -1,7 +1,9 @@
 //! A map that is usually emptied before the commit, and so stays out of the state.
 
+use super::cursor::StateCursor;
 use super::keys::StateMap;
-use super::rows::{StateCursor, ViewState};
+use super::rows::ViewState;
+use super::sorting::sorted_by_key;
 use crate::view::planted::ViewBug;
 use foldhash::HashMap;
 use ottla_connector::Done;
@@ -54,11 +56,11 @@ impl DeferredMap {
     /// Moves all entries from memory into the state.
     pub(in crate::view) fn store(&mut self, state: &mut ViewState) -> Done {
         if !self.recent.is_empty() && !ViewBug::LostSpill.is_planted() {
-            state.set(self.map.prefix(), Some(Vec::new()))?;
+            state.set(self.map.prefix(), Some(&[]))?;
         }
         self.bytes = 0;
         for (key, value) in std::mem::take(&mut self.recent) {
-            state.set(&self.state_key(&key), Some(value.map_or(Vec::new(), |value| [&[1], &value[..]].concat())))?;
+            state.set(&self.state_key(&key), Some(&value.map_or(Vec::new(), |value| [&[1], &value[..]].concat())))?;
         }
         Ok(())
     }
@@ -67,21 +69,22 @@ impl DeferredMap {
     pub(in crate::view) fn drain(
         &mut self,
         state: &mut ViewState,
-        mut take: impl FnMut(&[u8], Option<Vec<u8>>, &mut ViewState) -> Done,
+        mut take: impl FnMut(&[u8], Option<&[u8]>, &mut ViewState) -> Done,
     ) -> Done {
         if !self.is_in_state(state)? {
             self.bytes = 0;
-            let mut entries = Vec::from_iter(std::mem::take(&mut self.recent));
-            entries.sort_unstable_by(|(left, _), (right, _)| left.cmp(right));
-            return entries.into_iter().try_for_each(|(key, value)| take(&key, value, state));
+            let recent = std::mem::take(&mut self.recent);
+            let entries = sorted_by_key(recent.iter(), |(key, _)| key);
+            return entries.into_iter().try_for_each(|(key, value)| take(key, value.as_deref(), state));
         }
         self.store(state)?;
         let prefix = self.state_key(&[]);
         let mut rows = StateCursor::within(&prefix);
         while let Some((key, value)) = rows.next(state)? {
             state.set(&key, None)?;
-            take(&key[prefix.len()..], untagged(&value), state)?;
+            take(&key[prefix.len()..], value.get(1..), state)?;
         }
+        state.forget_order(self.map);
         state.set(self.map.prefix(), None)
     }
 }

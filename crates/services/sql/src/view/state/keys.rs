@@ -24,12 +24,12 @@ const NULL_LAST: u8 = 0xff;
 const SHORT_BYTES_MAX: usize = 8;
 
 /// The prefix of one map within the state.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(in crate::view) struct StateMap([u8; 3]);
 
 impl StateMap {
     pub(in crate::view) const PROGRESS: StateMap = StateMap([0, 0, 0]);
-    /// The records that the result topic has. This map and those before it outlast a `REFRESH`.
+    /// The records that the result topic has, unless [`StateMap::DERIVED`] is set. This map and those before it outlast a `REFRESH`.
     pub(in crate::view) const PUBLISHED: StateMap = StateMap([0, 0, 1]);
     pub(in crate::view) const FAILURES: StateMap = StateMap([0, 0, 2]);
     pub(in crate::view) const UNPUBLISHED: StateMap = StateMap([0, 0, 3]);
@@ -37,6 +37,14 @@ impl StateMap {
     pub(in crate::view) const FOUND_IN_TOPIC: StateMap = StateMap([0, 0, 5]);
     /// The keys of the result whose records are too large for the topic, each with the reason under which it is counted.
     pub(in crate::view) const OVERSIZED: StateMap = StateMap([0, 0, 6]);
+    /// The bare prefix is set once the groups that hold the result have passed their rows on. They then stand for the published rows.
+    pub(in crate::view) const DERIVED: StateMap = StateMap([0, 0, 7]);
+    /// The bare prefix is set while the topic of a result that only grows has no row of an earlier computation.
+    pub(in crate::view) const GROWING: StateMap = StateMap([0, 0, 8]);
+
+    pub(super) fn of_key(key: &[u8]) -> Option<StateMap> {
+        key.first_chunk().copied().map(StateMap)
+    }
 
     /// Returns the first map of the operator at a position of the plan.
     pub(in crate::view) fn of_operator(position: u16) -> StateMap {
@@ -55,7 +63,9 @@ impl StateMap {
 
     /// Returns the key with these parts. Each must come from [`grouped`], or have a fixed length.
     pub(in crate::view) fn key(self, parts: &[&[u8]]) -> Vec<u8> {
-        let mut key = self.0.to_vec();
+        let mut key =
+            Vec::with_capacity(self.0.len() + parts.iter().map(|it| it.len().min(INLINE_BYTES_MAX)).sum::<usize>());
+        key.extend(self.0);
         for part in parts {
             if part.len() <= INLINE_BYTES_MAX {
                 key.extend(*part);
@@ -81,17 +91,22 @@ pub(in crate::view) fn grouped(values: &[Value]) -> Vec<u8> {
 /// Like [`grouped`], with the equality of `GROUP BY`. `types` says where two spellings of a time are equal.
 pub(in crate::view) fn grouped_by_time(values: &[Value], types: &[SqlType], rules: TimeRules) -> Vec<u8> {
     let mut out = Vec::with_capacity(16 * values.len());
+    write_grouped(values, types, rules, &mut out);
+    out
+}
+
+/// Appends the bytes of [`grouped_by_time`].
+pub(in crate::view) fn write_grouped(values: &[Value], types: &[SqlType], rules: TimeRules, out: &mut Vec<u8>) {
     for (at, value) in values.iter().enumerate() {
         match value
             .as_str()
             .filter(|_| types.get(at).is_some_and(SqlType::has_times))
             .and_then(|text| sortable_time(text, rules))
         {
-            Some(time) => write_bytes(time.as_bytes(), &mut out),
-            None => write_value(value, &mut out),
+            Some(time) => write_bytes(time.as_bytes(), out),
+            None => write_value(value, out),
         }
     }
-    out
 }
 
 /// Returns bytes with the order of `ORDER BY`, for as many of the first values as there are orders.
@@ -143,6 +158,7 @@ fn write_items<'a>(items: impl Iterator<Item = &'a Value>, out: &mut Vec<u8>) {
 }
 
 fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
+    out.reserve(bytes.len() + 3);
     out.push(PRESENT);
     for part in bytes.split(|byte| *byte == END) {
         out.extend(part);

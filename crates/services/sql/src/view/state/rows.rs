@@ -1,70 +1,29 @@
-//! The changes of the state since the last commit, over the rows of a store.
+//! The rows of the state: those in memory over those in the files, and when they move from memory to the files.
 
+use super::cache::{CacheSlot, RowCache};
+use super::keys::StateMap;
+use super::store::{StateRow, ViewStore};
 use crate::topology::{read_values, write_values};
+use crate::view::planted::ViewBug;
+use foldhash::HashSet;
 use ottla_connector::{Done, Fault, Value};
-use std::collections::BTreeMap;
-use std::ops::Bound;
 
-/// The memory of a key in the map of changes, beside its bytes.
-const ENTRY_BYTES: usize = 160;
-
-/// The rows that a cursor reads at first, and at most. Most ranges are short.
-const PAGE_ROWS_MIN: usize = 4;
-const PAGE_ROWS_MAX: usize = 256;
-
-/// A key and its value.
-pub(crate) type StateRow = (Vec<u8>, Vec<u8>);
-
-/// Keys in their order, each with its new value. None deletes a key.
-pub(crate) type StateChanges = Vec<(Vec<u8>, Option<Vec<u8>>)>;
-
-/// Where a view keeps its state and writes its result. All writes between two commits count together or not at all.
-pub(crate) trait ViewStore {
-    fn get(&self, key: &[u8]) -> Done<Option<Vec<u8>>>;
-
-    /// Returns the first rows from a key on, up to an end that is excluded.
-    fn page(&self, from: &[u8], end: &[u8], count: usize) -> Done<Vec<StateRow>>;
-
-    /// Returns the memory for changes that the store does not have yet. `used` is what the last ones took.
-    fn bytes_max(&self, used: usize) -> usize;
-
-    /// Takes changes before the commit, because they exceed that memory. Later reads return them.
-    fn spill(&mut self, changes: StateChanges) -> Done;
-
-    /// Fails if the step has to be given up. One record can meet billions of rows, so operators call it for each row.
-    fn check_stop(&self) -> Done {
-        Ok(())
-    }
-
-    /// Returns the most bytes of a key and a value in the result. The next record has `wanted` bytes.
-    fn record_bytes_max(&mut self, wanted: usize) -> Done<usize>;
-
-    /// Writes a record of the result. None deletes its key.
-    fn publish(&mut self, key: &[u8], value: Option<&[u8]>) -> Done;
-}
-
-struct UsedRow {
-    value: Option<Vec<u8>>,
-    /// The value in the store, if it may differ. A row that changes and changes back is not written.
-    stored: Option<Option<Vec<u8>>>,
-    is_rewritten: bool,
-}
+/// The memory of a view is divided into so many parts.
+const PARTS: usize = 8;
+/// The most that the cache takes. The rest is for the changes that operators combine.
+const CACHE_PARTS: usize = 7;
+/// The most that the cache keeps behind a commit, so that the next step has room.
+const KEPT_PARTS: usize = 6;
 
 pub(in crate::view) struct ViewState<S: ?Sized = dyn ViewStore> {
-    used: BTreeMap<Vec<u8>, UsedRow>,
-    bytes: usize,
-    /// That of the store, as of the last commit.
-    pub(in crate::view) bytes_max: usize,
+    cache: RowCache,
+    /// The maps of which the files have been found to have rows, since the cache was emptied.
+    in_files: HashSet<StateMap>,
+    /// One of [`PARTS`]. It is read anew after each commit, because other views share the budget.
+    part_bytes: usize,
+    /// Memory in which values are encoded.
+    encoded: Vec<u8>,
     pub(in crate::view) store: S,
-}
-
-/// Reads the rows of a range in their order. Rows before its position may change meanwhile, and other maps too.
-pub(in crate::view) struct StateCursor {
-    /// None at the end.
-    next: Option<Vec<u8>>,
-    end: Vec<u8>,
-    page: std::vec::IntoIter<StateRow>,
-    count: usize,
 }
 
 /// Returns the fault for a state that this plan cannot have written.
@@ -72,49 +31,78 @@ pub(in crate::view) fn damaged() -> Fault {
     Fault::stuck("its state does not fit its query; REFRESH MATERIALIZED VIEW computes it again")
 }
 
+/// Returns the first key behind all keys with a prefix.
+pub(super) fn end_of(prefix: &[u8]) -> Vec<u8> {
+    let mut end = prefix.to_vec();
+    while end.pop_if(|last| *last == u8::MAX).is_some() {}
+    *end.last_mut().expect("no map begins with the byte 255") += 1;
+    end
+}
+
 impl<S: ViewStore> ViewState<S> {
     pub(in crate::view) fn new(store: S) -> ViewState<S> {
-        ViewState { used: BTreeMap::new(), bytes: 0, bytes_max: store.bytes_max(0), store }
+        ViewState {
+            cache: RowCache::default(),
+            in_files: HashSet::default(),
+            part_bytes: store.bytes_max(0) / PARTS,
+            encoded: Vec::new(),
+            store,
+        }
     }
 }
 
 impl<S: ViewStore + ?Sized> ViewState<S> {
-    pub(in crate::view) fn bytes(&self) -> usize {
-        self.bytes
+    /// Returns the memory in which one operator may combine changes.
+    pub(in crate::view) fn held_bytes_max(&self) -> usize {
+        self.part_bytes
     }
 
-    fn row(&mut self, key: &[u8]) -> Done<&mut UsedRow> {
-        if self.bytes > self.bytes_max {
-            let changes = self.take_changes();
-            self.store.spill(changes)?;
+    /// Returns whether the cache would have to spill if it got so many further bytes.
+    pub(in crate::view) fn lacks_room_for(&self, bytes: usize) -> bool {
+        self.cache.bytes() + bytes > CACHE_PARTS * self.part_bytes
+    }
+
+    /// Returns whether the cache has all rows of a map.
+    fn has_whole(&mut self, map: StateMap) -> Done<bool> {
+        if self.cache.is_complete(map.prefix()) || self.in_files.contains(&map) {
+            return Ok(!self.in_files.contains(&map));
         }
-        if !self.used.contains_key(key) {
-            let value = self.store.get(key)?;
-            self.bytes += ENTRY_BYTES + key.len() + value.as_ref().map_or(0, Vec::len);
-            return Ok(self.used.entry(key.to_vec()).or_insert(UsedRow { value, stored: None, is_rewritten: false }));
+        let is_empty = self.store.page(map.prefix(), &end_of(map.prefix()), 1)?.is_empty();
+        if is_empty || ViewBug::IgnoredFiles.is_planted() {
+            self.cache.note_complete(map.prefix());
+        } else {
+            self.in_files.insert(map);
         }
-        Ok(self.used.get_mut(key).expect("the map has this key"))
+        Ok(is_empty)
+    }
+
+    fn make_room(&mut self) -> Done {
+        if self.lacks_room_for(0) { self.empty_cache() } else { Ok(()) }
+    }
+
+    fn slot(&mut self, key: &[u8]) -> Done<CacheSlot> {
+        self.make_room()?;
+        if let Some(slot) = self.cache.find(key) {
+            return Ok(slot);
+        }
+        let is_new = self.has_whole(StateMap::of_key(key).ok_or_else(damaged)?)?;
+        let value = if is_new { None } else { self.store.get(key)? };
+        self.cache.load(key, value.as_deref()).ok_or_else(damaged)
     }
 
     pub(in crate::view) fn get(&mut self, key: &[u8]) -> Done<Option<&[u8]>> {
-        Ok(self.row(key)?.value.as_deref())
+        let slot = self.slot(key)?;
+        Ok(self.cache.value(slot))
     }
 
     /// Replaces or deletes the value of a key.
-    pub(in crate::view) fn set(&mut self, key: &[u8], value: Option<Vec<u8>>) -> Done {
-        let added = value.as_ref().map_or(0, Vec::capacity);
-        let row = self.row(key)?;
-        let old = std::mem::replace(&mut row.value, value);
-        let freed = if row.stored.is_some() { old.as_ref().map_or(0, Vec::capacity) } else { 0 };
-        row.stored.get_or_insert(old);
-        self.bytes = (self.bytes + added).saturating_sub(freed);
-        Ok(())
+    pub(in crate::view) fn set(&mut self, key: &[u8], value: Option<&[u8]>) -> Done {
+        self.slot(key).map(|slot| self.cache.set(slot, value))
     }
 
-    /// Writes a key again at the next commit, although the store has its value.
+    /// Writes a key again at the next commit, although the changelog has its value.
     pub(in crate::view) fn rewrite(&mut self, key: &[u8]) -> Done {
-        self.row(key)?.is_rewritten = true;
-        Ok(())
+        self.slot(key).map(|slot| self.cache.rewrite(slot))
     }
 
     pub(in crate::view) fn values(&mut self, key: &[u8]) -> Done<Option<Vec<Value>>> {
@@ -122,12 +110,11 @@ impl<S: ViewStore + ?Sized> ViewState<S> {
     }
 
     pub(in crate::view) fn set_values(&mut self, key: &[u8], values: Option<&[Value]>) -> Done {
-        let bytes = values.map(|values| {
-            let mut bytes = Vec::new();
-            write_values(values, &mut bytes);
-            bytes
-        });
-        self.set(key, bytes)
+        let slot = self.slot(key)?;
+        self.encoded.clear();
+        values.into_iter().for_each(|values| write_values(values, &mut self.encoded));
+        self.cache.set(slot, values.map(|_| &self.encoded[..]));
+        Ok(())
     }
 
     pub(in crate::view) fn count(&mut self, key: &[u8]) -> Done<i64> {
@@ -142,61 +129,82 @@ impl<S: ViewStore + ?Sized> ViewState<S> {
         Ok(before)
     }
 
-    /// Returns the rows that differ from those of the store. The store must have them before the next read.
-    pub(in crate::view) fn take_changes(&mut self) -> StateChanges {
-        self.bytes_max = self.store.bytes_max(std::mem::take(&mut self.bytes));
-        let is_changed =
-            |row: &UsedRow| row.is_rewritten || row.stored.as_ref().is_some_and(|stored| *stored != row.value);
-        let used = std::mem::take(&mut self.used).into_iter();
-        used.filter(|(_, row)| is_changed(row)).map(|(key, row)| (key, row.value)).collect()
-    }
-
-    /// Returns some rows from a key on, and the key at which further rows may follow.
-    fn page(&self, from: &[u8], end: &[u8], count: usize) -> Done<(Vec<StateRow>, Option<Vec<u8>>)> {
+    /// Returns some rows with a prefix from a key on, and the key at which further rows may follow.
+    pub(super) fn page(&mut self, prefix: &[u8], from: &[u8], count: usize) -> Done<(Vec<StateRow>, Option<Vec<u8>>)> {
+        self.make_room()?;
+        let map = StateMap::of_key(prefix).ok_or_else(damaged)?;
+        let end = end_of(prefix);
         let behind = |rows: &[StateRow]| rows.last().map(|(key, _)| [key, &[0][..]].concat());
-        let mut rows = self.store.page(from, end, count)?;
+        let is_cached = self.has_whole(map)? || self.cache.is_complete(prefix);
+        let mut rows = if is_cached { Vec::new() } else { self.store.page(from, &end, count)? };
         let mut next = behind(&rows).filter(|_| rows.len() == count);
-        rows.retain(|(key, _)| !self.used.contains_key(key));
-        let used = self.used.range::<[u8], _>((Bound::Included(from), Bound::Excluded(next.as_deref().unwrap_or(end))));
-        rows.extend(used.filter_map(|(key, row)| Some((key.clone(), row.value.clone()?))).take(count));
-        rows.sort_unstable_by(|(left, _), (right, _)| left.cmp(right));
+        rows.retain(|(key, _)| self.cache.find(key).is_none());
+        // A short range stays in memory, so that a join reads the files once for each key.
+        if !is_cached && from == prefix && next.is_none() {
+            for (key, value) in rows.drain(..) {
+                self.cache.load(&key, Some(&value)).ok_or_else(damaged)?;
+            }
+            self.cache.note_complete(prefix);
+        }
+        let is_merged = !rows.is_empty();
+        let cached = self.cache.range(map, from, next.as_deref().unwrap_or(&end));
+        rows.extend(cached.take(count).map(|(key, value)| (key.to_vec(), value.to_vec())));
+        if is_merged {
+            rows.sort_unstable_by(|(left, _), (right, _)| left.cmp(right));
+        }
         if rows.len() >= count {
             rows.truncate(count);
             next = behind(&rows);
         }
         Ok((rows, next))
     }
-}
 
-impl StateCursor {
-    /// Returns a cursor over the keys with a prefix.
-    pub(in crate::view) fn within(prefix: &[u8]) -> StateCursor {
-        let mut end = prefix.to_vec();
-        while end.pop_if(|last| *last == u8::MAX).is_some() {}
-        *end.last_mut().expect("no map begins with the byte 255") += 1;
-        StateCursor { end, ..StateCursor::from(prefix.to_vec()) }
+    /// Frees the memory that a scan of a map has taken. It is for maps that are seldom scanned.
+    pub(in crate::view) fn forget_order(&mut self, map: StateMap) {
+        self.cache.forget_order(map);
     }
 
-    /// Returns a cursor over all keys from one on.
-    pub(in crate::view) fn from(first: Vec<u8>) -> StateCursor {
-        StateCursor { next: Some(first), end: vec![u8::MAX], page: Vec::new().into_iter(), count: PAGE_ROWS_MIN }
+    /// Sends the changed rows to the changelog.
+    pub(in crate::view) fn log_changes(&mut self) -> Done {
+        self.store.log(&mut self.cache.uncommitted())?;
+        self.cache.note_logged();
+        Ok(())
     }
 
-    /// Leaves out the keys before one.
-    pub(in crate::view) fn skip_to(self, first: Vec<u8>) -> StateCursor {
-        StateCursor { next: Some(first), ..self }
+    fn write_files(&mut self) -> Done {
+        self.store.write(&self.cache.unwritten())?;
+        self.cache.note_written();
+        Ok(())
     }
 
-    pub(in crate::view) fn next(&mut self, state: &ViewState) -> Done<Option<StateRow>> {
-        loop {
-            if let Some(row) = self.page.next() {
-                return Ok(Some(row));
-            }
-            let Some(from) = self.next.take() else { return Ok(None) };
-            let (rows, next) = state.page(&from, &self.end, self.count)?;
-            self.page = rows.into_iter();
-            self.next = next;
-            self.count = (2 * self.count).min(PAGE_ROWS_MAX);
+    /// Moves all rows to the files.
+    pub(in crate::view) fn empty_cache(&mut self) -> Done {
+        self.log_changes()?;
+        if self.cache.unwritten_rows() > 0 {
+            self.write_files()?;
         }
+        self.cache = RowCache::default();
+        self.in_files.clear();
+        self.part_bytes = self.store.bytes_max(0) / PARTS;
+        Ok(())
+    }
+
+    /// Writes files if that is due, and frees memory if the next step or another view needs it. It runs between two steps.
+    pub(in crate::view) fn maintain(&mut self) -> Done {
+        self.part_bytes = self.store.bytes_max(self.cache.bytes()) / PARTS;
+        if self.cache.bytes() > KEPT_PARTS * self.part_bytes {
+            self.empty_cache()?;
+        }
+        if self.store.is_write_due(self.cache.unwritten_rows()) {
+            self.log_changes()?;
+            self.write_files()?;
+        }
+        Ok(())
+    }
+
+    /// Gives up the present step, and writes the rows of the last commit to the files.
+    pub(in crate::view) fn write_last_commit(&mut self) -> Done {
+        self.cache.roll_back();
+        self.write_files()
     }
 }

@@ -7,7 +7,7 @@ use crate::finite::HashJoin;
 use crate::plan::{OutputColumn, PlannedSource};
 use crate::syntax::tree::{SetOperator, SortOrder};
 use crate::types::{SqlType, TimeRules};
-use crate::view::operators::{ClockWatch, TopRule};
+use crate::view::operators::{ClockWatch, GroupRole, TopRule};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -26,6 +26,9 @@ pub(crate) struct StoredPlan {
     pub(in crate::view::plan) nodes: Vec<PlanNode>,
     /// The position of the operator whose rows are the result.
     pub(in crate::view::plan) root: usize,
+    /// Whether no row ever leaves the result. Each row is then published at once, unless the topic has rows to replace.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(in crate::view::plan) only_grows: bool,
     /// A line for each operator, with the state that it keeps.
     pub(crate) lines: Vec<String>,
     pub(crate) warnings: Vec<String>,
@@ -92,6 +95,8 @@ pub(in crate::view::plan) enum PlanOperator {
         /// Whether rows can leave the input.
         retracts: bool,
         keeps_order: bool,
+        #[serde(default, skip_serializing_if = "GroupRole::is_plain")]
+        role: GroupRole,
     },
     Over {
         calls: Vec<Expression>,
