@@ -37,7 +37,7 @@ class FlinkScript:
         return [*self._sources(topic, ""), results, f"INSERT INTO results {select}"]
 
     def _sources(self, topic: str, times: str) -> list[str]:
-        source = {"scan.bounded.mode": "latest-offset", "properties.group.id": topic, "properties.isolation.level": "read_committed"}
+        source = _bounded(topic)
         return [
             self._table("bids", f"auction BIGINT, {self._fields('Bid')}{times}",
                         source | {"connector": "kafka", "topic": f"bids_{self.form}", "key.fields": "auction", "scan.startup.mode": "earliest-offset"}),
@@ -46,12 +46,37 @@ class FlinkScript:
         ]
 
     def _results(self, columns: str, topic: str, options: dict[str, str]) -> str:
-        return self._table("results", columns, options | {"topic": topic, "sink.delivery-guarantee": "exactly-once", "sink.transactional-id-prefix": topic,
-                                                          "sink.transaction-naming-strategy": "POOLING", "properties.transaction.timeout.ms": "600000"})
+        return self._table("results", columns, options | _exactly_once(topic))
 
     def _fields(self, record: str) -> str:
         return ", ".join(f"`{name}` {TYPES[kind]}" for name, kind in self.records[record].items())
 
     def _table(self, name: str, columns: str, options: dict[str, str]) -> str:
-        listed = ", ".join(f"'{option}' = '{value}'" for option, value in (self.options | options).items())
-        return f"CREATE TABLE {name} ({columns}) WITH ({listed})"
+        return f"CREATE TABLE {name} ({columns}) {_with(self.options | options)}"
+
+
+def json_statements(address: str, tables: dict[str, str], select: str, key: str | None, topic: str) -> list[str]:
+    """Writes the rows of a query over topics with JSON values. `tables` has their columns. `key` is None if no row changes, and empty if rows have no key."""
+    cluster = {"properties.bootstrap.servers": address}
+    source = cluster | _bounded(topic) | {"connector": "kafka", "format": "json", "scan.startup.mode": "earliest-offset"}
+    if key:
+        sink = {"connector": "upsert-kafka", "key.format": "json", "value.format": "json"}
+    else:
+        sink = {"connector": "kafka", "format": "json" if key is None else "debezium-json"}
+    constraint = f"(PRIMARY KEY ({key}) NOT ENFORCED)" if key else ""
+    return [*(f"CREATE TABLE {table} ({columns}) {_with(source | {'topic': table.upper()})}" for table, columns in tables.items()),
+            f"CREATE TABLE results {constraint} {_with(cluster | sink | _exactly_once(topic))} AS {select}"]
+
+
+def _bounded(group: str) -> dict[str, str]:
+    return {"scan.bounded.mode": "latest-offset", "properties.group.id": group, "properties.isolation.level": "read_committed"}
+
+
+def _exactly_once(topic: str) -> dict[str, str]:
+    return {"topic": topic, "sink.delivery-guarantee": "exactly-once", "sink.transactional-id-prefix": topic,
+            "sink.transaction-naming-strategy": "POOLING", "properties.transaction.timeout.ms": "600000"}
+
+
+def _with(options: dict[str, str]) -> str:
+    listed = ", ".join(f"'{option}' = '{value}'" for option, value in options.items())
+    return f"WITH ({listed})"

@@ -47,7 +47,7 @@ SUITES = {
     "TPC-DS": QuerySuite("CALL dsdgen(sf=0.01); DELETE FROM date_dim WHERE d_year NOT BETWEEN 1997 AND 2004;"
                          "DELETE FROM time_dim WHERE t_time_sk NOT IN (SELECT ss_sold_time_sk FROM store_sales WHERE ss_sold_time_sk > 0"
                          " UNION SELECT ws_sold_time_sk FROM web_sales WHERE ws_sold_time_sk > 0)", "tpcds", 9),
-    "Nexmark": QuerySuite(f"{nexmark.TABLES}; {nexmark.FUNCTIONS}", nexmark.QUERIES),
+    "Nexmark": QuerySuite(f"{nexmark.tables(4600)}; {nexmark.FUNCTIONS}", nexmark.QUERIES),
 }
 
 
