@@ -1,10 +1,12 @@
 //! What `CREATE` and `INSERT` mean, apart from carrying them out. A session does that on a cluster, and a test in memory.
 
+mod create;
 mod definer;
 mod derived;
 mod entries;
 mod narrow;
 mod rows;
+mod schemas;
 mod times;
 mod view;
 mod view_sources;

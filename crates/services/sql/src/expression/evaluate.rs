@@ -104,7 +104,14 @@ impl Expression {
         Ok(value.into_owned())
     }
 
+    /// Most operands are leaves. Inlined, their values stay in registers.
+    #[inline]
     fn value<'a>(&'a self, bindings: Bindings<'a>) -> Computed<Cow<'a, Value>> {
+        self.leaf_value(bindings.row).map_or_else(|| self.inner_value(bindings), |value| Ok(Cow::Borrowed(value)))
+    }
+
+    #[inline(never)]
+    fn inner_value<'a>(&'a self, bindings: Bindings<'a>) -> Computed<Cow<'a, Value>> {
         let operand = |at: usize| self.operands[at].value(bindings);
         Ok(match &self.operator {
             Operator::Constant(value) => Cow::Borrowed(value),

@@ -73,3 +73,19 @@ fn plan_with_a_wide_struct_a_long_list_and_a_deep_expression_fits_into_a_record(
 
     assert!(bench.catalog.exact("V").unwrap().unwrap().json().len() < 200_000);
 }
+
+#[test]
+fn aggregated_side_of_a_join_is_grouped_first_unless_it_has_one_row_for_each_key() {
+    let mut bench = TestBench::default();
+    bench.run_all(&format!("{SOURCE}; CREATE TABLE t (k INT PRIMARY KEY, x INT) WITH (FORMAT='JSON')"));
+    let mut plan = |aggregate: &str| {
+        bench.run_all(&format!(
+            "CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT t.x, CAST({aggregate} AS BIGINT) AS n FROM a JOIN t AS OF NOW ON a.k = t.k GROUP BY 1"
+        ));
+        let ViewPlan { lines, warnings, .. } = plan_of(&bench);
+        (lines.concat().contains("group before the join"), warnings.concat().contains("can grow with every record"))
+    };
+
+    assert_eq!(["SUM(a.x * 2)", "COUNT(*)", "MAX(a.x)"].map(&mut plan), [(true, false); 3]);
+    assert_eq!(["SUM(t.x)", "SUM(a.x * t.x)", "COUNT(DISTINCT a.x)"].map(&mut plan), [(false, true); 3]);
+}

@@ -337,3 +337,23 @@ fn each_query_of_the_files_is_a_view_or_is_refused_for_a_listed_reason() {
     println!("{views} of {} queries are views", outcomes.len());
     assert!(2 * views > outcomes.len());
 }
+
+#[test]
+fn row_of_a_partial_group_counts_as_failed_only_while_it_has_a_partner() {
+    let mut bench = TestBench::default();
+    bench.run_all(
+        "CREATE STREAM a (k INT KEY, x INT) WITH (FORMAT='JSON'); CREATE TABLE t (k INT PRIMARY KEY, x INT) WITH (FORMAT='JSON')",
+    );
+    let text = "SELECT t.x, SUM(6 / a.x) AS y FROM a JOIN t AS OF NOW ON a.k = t.k GROUP BY 1";
+    let query = define(&mut bench, text).unwrap();
+    let mut view = JudgedView::new(&bench, query, text, 0, usize::MAX);
+    let zero = Some(&br#"{"X":0}"#[..]);
+    let log = [("A", zero), ("A", zero), ("T", zero), ("T", None)].map(|(topic, value)| record(topic, 0, b"1", value));
+
+    let counts = [0, 1, 2, 3].map(|position| {
+        view.read(&log, position).and_then(|()| view.commit(&log, true)).unwrap();
+        view.view.failed().unwrap().count
+    });
+
+    assert_eq!(counts, [0, 0, 2, 0]);
+}

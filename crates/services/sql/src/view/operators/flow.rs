@@ -180,6 +180,9 @@ impl Downstream<'_> {
 
     /// Passes on what turns some rows into others.
     pub(super) fn emit_difference(&mut self, old: Vec<WeightedRow>, new: Vec<WeightedRow>) -> Done {
+        if old.is_empty() {
+            return new.into_iter().try_for_each(|change| self.emit(change));
+        }
         let mut changes = BTreeMap::new();
         for row in old.into_iter().map(|row| WeightedRow { weight: -row.weight, ..row }).chain(new) {
             let weight = row.weight;

@@ -18,8 +18,9 @@ use ottla_connector::data::BadRecord;
 use ottla_connector::{Done, Value};
 use std::ops::Range;
 
-/// An estimate of the memory of an accumulator with its result.
-const ACCUMULATOR_BYTES: usize = 192;
+/// Estimates of the memory of a group and of an accumulator, beside their values.
+const GROUP_BYTES: usize = 96;
+const ACCUMULATOR_BYTES: usize = 64;
 
 /// What a group operator does beside `GROUP BY`. The default is nothing.
 #[derive(Clone, Copy, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
@@ -100,20 +101,22 @@ impl GroupOperator {
     fn add(&mut self, key: &[Value], input: GroupInput<'_>, out: &mut Downstream<'_>) -> Done {
         self.name.clear();
         write_grouped(key, &self.rule.types, out.rules.times, &mut self.name);
-        let position = self.touched.find(&self.name).map_or_else(|| self.touch(key, out), Ok)?;
+        let position = self.touched.find(&self.name).map_or_else(|| self.touch(key, input, out), Ok)?;
         self.rule.add(self.touched.totals(position, self.rule.aggregates.len()), input, out)
     }
 
     /// Reads the group with the present name, and returns its position.
-    fn touch(&mut self, key: &[Value], out: &mut Downstream<'_>) -> Done<usize> {
+    fn touch(&mut self, key: &[Value], input: GroupInput<'_>, out: &mut Downstream<'_>) -> Done<usize> {
         let GroupOperator { rule, touched, name, bytes, read, .. } = self;
         let stored = out.state.values(&rule.map.key(&[name]))?;
-        *bytes += 2 * row_bytes(stored.as_deref().unwrap_or(key)) + ACCUMULATOR_BYTES * rule.aggregates.len();
+        *bytes += GROUP_BYTES + name.len() + ACCUMULATOR_BYTES * rule.aggregates.len();
+        *bytes += stored.as_deref().map_or_else(|| row_bytes(key) + input.operands.map_or(0, row_bytes), row_bytes);
         let is_stored = stored.is_some();
         let entry = stored.unwrap_or_else(|| vec![Value::Struct(key.to_vec()), Value::Int64(0)]);
         let (mut group, mut rows) = rule.read_entry(entry, read).ok_or_else(damaged)?;
         if is_stored && rule.role.holds_result && rule.passes_on(out)? {
             group.shown = rule.results(&group.key, &GroupTotals { name, rows: &mut rows, accumulators: read }, out)?;
+            *bytes += group.shown.size();
         }
         Ok(touched.insert(name, rows, group, read))
     }

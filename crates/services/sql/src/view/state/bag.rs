@@ -14,6 +14,9 @@ use ottla_connector::{Done, Value};
 /// Rows whose sort keys and orders agree in so many bytes have the order of their digests.
 const SORTED_BYTES_MAX: usize = 32 << 10;
 
+/// The encoded length of a number with its tag.
+const VALUE_BYTES: usize = 12;
+
 /// A change: so many copies of a row come, or leave if the weight is negative.
 #[derive(Clone, PartialEq, Default, Debug)]
 pub(in crate::view) struct WeightedRow {
@@ -55,9 +58,16 @@ impl WeightedRow {
 
     /// Returns bytes that are equal only for the same row.
     pub(in crate::view) fn identity(&self) -> Vec<u8> {
-        let mut bytes = self.order.clone();
+        let mut bytes = Vec::with_capacity(self.encoded_bytes());
+        bytes.extend(&self.order);
         write_values(&self.values, &mut bytes);
         bytes
+    }
+
+    /// Returns a length that the bytes of most rows stay below.
+    fn encoded_bytes(&self) -> usize {
+        self.order.len()
+            + self.values.iter().map(|value| VALUE_BYTES + value.as_str().map_or(0, str::len)).sum::<usize>()
     }
 
     pub(in crate::view) fn bytes(&self) -> usize {
@@ -68,7 +78,8 @@ impl WeightedRow {
 impl RowBag {
     /// Returns the entry for a change, which the state does not have yet.
     pub(in crate::view) fn entry(&self, sort: &[u8], row: WeightedRow) -> BagEntry {
-        let mut key = [&self.0, sort, &row.order].concat();
+        let mut key = Vec::with_capacity(self.0.len() + sort.len() + row.encoded_bytes());
+        [&self.0, sort, &row.order].iter().for_each(|part| key.extend_from_slice(part));
         let sorted_end = key.len().min(self.0.len() + SORTED_BYTES_MAX);
         write_values(&row.values, &mut key);
         let mut long_parts = Vec::new();
@@ -102,7 +113,8 @@ impl BagEntry {
         let before = state.get(&self.key)?.map_or(Some(0), |value| Some(header(value)?.0[0])).ok_or_else(damaged)?;
         let count = before.checked_add(weight).filter(|count| *count >= 0).ok_or_else(damaged)?;
         let value = (count > 0).then(|| {
-            let mut value = vec![0];
+            let mut value = Vec::with_capacity(2 * VALUE_BYTES + self.long_parts.len());
+            value.push(0);
             let numbers = [count, self.partners, self.sort_bytes as i64, self.row.order.len() as i64];
             write_values(&numbers.map(Value::Int64), &mut value);
             value[0] = value.len() as u8;
