@@ -26,7 +26,8 @@ SUMS = {
 }
 # Flink gets the same text, without `AS OF NOW`.
 FLINK_QUERIES = {
-    "sum": TOTALS.format("auction"),
+    "sum by the key": TOTALS.format("auction"),
+    "sum of many groups": TOTALS.format("bidder"),
     "top ten": f"{TOTALS.format('auction')} ORDER BY total DESC, auction LIMIT 10",
     "grouped join": "SELECT category, SUM(price) AS total FROM bids JOIN auctions ON auction = id GROUP BY category",
 }
@@ -61,6 +62,11 @@ class ViewBench(Bench):
     # A compiler's thread must not end, because its CPU time is left out.
     JVM_FLAGS = ("-XX:-UseDynamicNumberOfCompilerThreads",)
 
+    def __init__(self, folder: pathlib.Path, bids: int) -> None:
+        super().__init__(folder, bids, [])
+        # By query, and then by side.
+        self.costs: dict[str, dict[str, float]] = {}
+
     def beside_streams(self, name: str) -> None:
         topology, select = SUMS[name]
         self._compare(name, select, "Kafka Streams", functools.partial(self._run_streams, topology))
@@ -83,6 +89,7 @@ class ViewBench(Bench):
         assert wanted
         ours = self.median_cost("ottla", name, functools.partial(self.run_view, own_select), check_view)
         theirs = self.median_cost(side, name, run_peer, check_peer)
+        self.costs.setdefault(name, {}).update({"view": float(ours), side: float(theirs)})
         print(f"     CPU s per million bids, own + broker: view {ours}, {side} {theirs}: {float(theirs) / float(ours):.1f} times; {len(wanted)} rows")
 
     def median_cost(self, side: str, name: str, run_side: SideRun, check: Callable[[str], None]) -> RunCost:
@@ -180,7 +187,8 @@ class ViewBench(Bench):
                     yield record.key(), record.value()
 
     def produce(self, topic: str, records: Iterable[tuple[str | None, str]]) -> None:
-        producer = self.kafka.Producer(self.node.client | {"enable.idempotence": True, "queue.buffering.max.messages": 0, "linger.ms": 100, "batch.size": 65536})
+        settings = {"enable.idempotence": True, "queue.buffering.max.messages": 0, "linger.ms": 100, "batch.size": 65536}
+        producer = self.kafka.Producer(self.node.client | settings)
         for number, (key, value) in enumerate(records):
             producer.produce(topic, value, key)
             if number % 100_000 == 0:

@@ -52,10 +52,13 @@ class NexmarkBench:
     def compare(self) -> None:
         chosen = os.environ.get("TPC_QUERIES")
         numbers = map(int, chosen.split(",")) if chosen else sorted(set(nexmark.QUERIES) - NOT_IN_FLINK)
-        ratios = [self._ratio(number) for number in numbers]
-        print(f"     Flink SQL needs {statistics.geometric_mean(ratios):.1f} times the CPU of the views as a geometric mean, and at least {min(ratios):.1f} times")
+        costs = [self._costs(number) for number in numbers]
+        ours, theirs = (statistics.geometric_mean(side) for side in zip(*costs, strict=True))
+        self.bench.costs["Nexmark, geometric mean"] = {"view": ours, "Flink SQL": theirs}
+        least = min(other / own for own, other in costs)
+        print(f"     geometric means: view {ours:.1f}, Flink SQL {theirs:.1f}: {theirs / ours:.1f} times, and at least {least:.1f} times")
 
-    def _ratio(self, number: int) -> float:
+    def _costs(self, number: int) -> tuple[float, float]:
         """Both sides must have as many rows as DuckDB. The lane `sql` compares the values of the views."""
         bench, select = self.bench, nexmark.QUERIES[number]
         [(rows,)] = self.duckdb.execute(f"SELECT COUNT(*) FROM ({select})").fetchall()
@@ -63,8 +66,8 @@ class NexmarkBench:
                                  lambda view: equal(bench.rows(f"SELECT COUNT(*) FROM {view}"), [(rows,)]))
         theirs = bench.median_cost("Flink SQL", f"q{number}", functools.partial(self._run_flink, number),
                                    lambda topic: equal(self._flink_rows(number, topic), rows))
-        print(f"     q{number}: CPU s per million bids, own + broker: view {ours}, Flink SQL {theirs}: {float(theirs) / float(ours):.1f} times; {rows} rows", flush=True)
-        return float(theirs) / float(ours)
+        print(f"     q{number}: view {ours}, Flink SQL {theirs}: {float(theirs) / float(ours):.1f} times; {rows} rows", flush=True)
+        return float(ours), float(theirs)
 
     def _run_flink(self, number: int, topic: str, check: Callable[[], None]) -> RunCost:
         self.bench.node.create_topic(topic)
