@@ -78,10 +78,10 @@ class StateStory:
         until(f"the index of {result} has a key", is_indexed, lambda: self.worker.call("GET", route), within_s=90)
 
     def _compare_with_scans(self) -> None:
-        """A condition with IN is not recognized as a read by key."""
+        """A condition with LIKE is no read by key."""
         for key in "k1", "k2", "k10", "none":
             for select in "SELECT *, ROWOFFSET FROM sums WHERE", "SELECT *, ROWTIME FROM minutes WHERE", "SELECT * FROM pairs WHERE n = 1 AND":
-                equal(self.site.rows(f"{select} id = '{key}'"), self.site.rows(f"{select} id IN ('{key}')"))
+                equal(self.site.rows(f"{select} id = '{key}'"), self.site.rows(f"{select} id LIKE '{key}'"))
 
     def _click(self, minute: int, clicks: dict[str, int]) -> None:
         rows = ",".join(f"({self.start_ms + minute * 60_000},'{key}',{n})" for key, n in clicks.items())

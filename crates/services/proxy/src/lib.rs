@@ -18,3 +18,4 @@ mod v3;
 pub use openapi::description as openapi_description;
 pub use proxy::RestProxy;
 pub use settings::RestConfig;
+pub use state::WorkerPresence;

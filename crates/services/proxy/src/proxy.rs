@@ -3,7 +3,7 @@
 use super::port::{self, Endpoint};
 use super::request::BODY_BYTES_MAX;
 use super::settings::RestConfig;
-use super::state::Service;
+use super::state::{Service, WorkerPresence};
 use ottla_host::{Host, Tasks};
 use ottla_web::confluent::{Listener, tls_setting};
 use ottla_web::login::{LoginRequirement, StoredUsers};
@@ -62,6 +62,14 @@ impl RestProxy {
             ports.serve(waiting, port, service.audit.around(Arc::new(endpoint)));
         }
         Ok(RestProxy { service, ports })
+    }
+
+    /// Names the Connect worker of this process, which counts unless `ottla.connect.url` is set.
+    ///
+    /// # Errors
+    /// The URL or a setting for it cannot be used.
+    pub fn set_own_worker(&self, url: String, is_used: WorkerPresence) -> Result<(), String> {
+        self.service.workers.name(&[url], &self.service.config.given, is_used)
     }
 
     /// Returns the method and the path of each route.

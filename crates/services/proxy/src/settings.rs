@@ -17,7 +17,8 @@ const CLIENTS: [&str; 4] = ["client.", "producer.", "consumer.", "admin."];
 /// Beginnings of the client settings that decide where a connection goes, and as whom.
 const CONNECTION: [&str; 4] = ["bootstrap.servers", "security.", "ssl.", "sasl."];
 /// Beginnings of other settings that have no row here.
-const PASSED_ON: [&str; 5] = ["ssl.", "listener.name.", "schema.registry.", "config.providers", "confluent.telemetry."];
+const PASSED_ON: [&str; 6] =
+    ["ssl.", "ottla.connect.ssl.", "listener.name.", "schema.registry.", "config.providers", "confluent.telemetry."];
 const NO_JAVA: &str = "Java classes cannot run here; remove the setting";
 const NO_RATE_LIMITS: &str = "there are no rate limits; set Kafka's quotas for the users";
 const NO_ROUTE_LISTS: &str = "single routes cannot be closed; use Kafka's ACLs, api.v2.enable or api.v3.enable";
@@ -46,6 +47,8 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     pub(crate) connections_max: usize = Setting::new("ottla.connections.max", Kind::Int, "1000").valid(Valid::AtLeast(1)).doc("Maximum number of connections of a listener."),
     pub(crate) serves_anonymous: bool = Setting::new("ottla.anonymous.enable", Kind::Boolean, "false")
         .doc("Whether addresses beyond loopback need no login, unless the brokers, editors or an identity provider demand one."),
+    pub(crate) worker_urls: Vec<String> = Setting::new("ottla.connect.url", Kind::List, "")
+        .doc("Connect workers that run views and stored tables. Without them, a `SELECT` by key scans a partition. Inside a broker, it defaults to the broker's worker. `ottla.connect.ssl.*` are the `ssl.*` settings for them."),
     pub(crate) has_audit_topic: bool = ottla_web::audit::AUDIT_TOPIC,
     pub(crate) hosts: Vec<String> = ALLOWED_HOSTS,
     pub(crate) origins: Vec<String> = Setting::new("access.control.allow.origin", Kind::List, "").doc("Origins that may make cross-origin requests, or `*`."),
@@ -54,6 +57,7 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     ;
     Setting::new("bootstrap.servers", Kind::List, "").doc("Brokers, as `host:port` or `PROTOCOL://host:port`."),
     Setting::new("schema.registry.url", Kind::List, "http://localhost:8081").doc("Nodes of the schema registry. If empty, the formats with a schema are refused."),
+    Setting::new("ottla.connect.basic.auth.user.info", Kind::Password, "").null().doc("`user:password` for those workers."),
     Setting::new("authentication.method", Kind::String, "NONE").refused("Basic and Bearer logins are checked as Kafka users; remove the setting"),
     Setting::new("kafka.rest.resource.extension.class", Kind::List, "").refused(NO_JAVA),
     Setting::new("resource.extension.class", Kind::List, "").refused(NO_JAVA),

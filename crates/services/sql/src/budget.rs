@@ -66,6 +66,10 @@ impl QueryBudget {
         if self.limits.process_bytes == usize::MAX { 0 } else { rows * STORED_ROW_OVERHEAD_BYTES }
     }
 
+    pub(crate) fn bytes_max(&self) -> usize {
+        self.limits.query_bytes
+    }
+
     /// Charges bytes that stay until they are released.
     pub(crate) fn hold(&self, bytes: usize) -> Checked<()> {
         add(&self.held, bytes);

@@ -34,8 +34,8 @@ pub use error::SqlError;
 pub use functions::{SUBJECTS, SqlFunction};
 pub use ottla_connector::Value;
 pub use session::{
-    CATALOG_TOPIC, ConnectApi, GateError, QueryDeadline, QueryGate, QueryStatus, QueryTimeout, SqlEndpoints,
-    SqlSession, TopicProtection,
+    CATALOG_TOPIC, ConnectApi, GateError, QueryDeadline, QueryGate, QueryStatus, QueryTimeout, SessionCache,
+    SqlEndpoints, SqlSession, TopicProtection,
 };
 pub use settings::SETTINGS;
 pub use stored::{CONNECTOR_CLASS, connector, is_connector_of};

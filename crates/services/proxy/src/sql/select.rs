@@ -4,8 +4,8 @@ use super::lines::{LineFormat, ResultLines, ResultPiece};
 use crate::error::{NO_LOGIN, RestError, TOO_MANY, UNAVAILABLE};
 use crate::request::{Answer, Call, Outcome};
 use ottla_host::Host;
-use ottla_net::http::{Method, Sink, StatusCode, disconnected, response, streamed};
-use ottla_sql::{ConnectApi, GateError, QueryTimeout, SqlEndpoints, SqlSession, Statement, Value, parse_with};
+use ottla_net::http::{Sink, StatusCode, disconnected, response, streamed};
+use ottla_sql::{GateError, QueryTimeout, SqlSession, Statement, Value, parse_with};
 use serde_json::Value as Json;
 use std::io;
 use std::time::Duration;
@@ -16,14 +16,6 @@ const TIMEOUT: QueryTimeout =
     QueryTimeout { time_max: Duration::from_secs(60), advice: "The command ottla sql has no such limit." };
 /// The time for which a client that takes no rows keeps its thread.
 const STALL_MAX: Duration = Duration::from_secs(60);
-
-struct NoWorkers;
-
-impl ConnectApi for NoWorkers {
-    fn send(&self, _: Method, _: &str, _: Option<&Json>) -> Result<(StatusCode, Json), String> {
-        Err("the REST proxy reaches no Connect worker".to_owned())
-    }
-}
 
 pub(super) async fn select(call: &Call) -> Outcome {
     let fields = call.fields()?.only(&["query", "parameters"])?;
@@ -69,7 +61,7 @@ fn start(
     format: LineFormat,
     query: impl FnOnce(SqlSession, &mut ResultLines) -> Result<(), RestError> + Send + 'static,
 ) -> Result<mpsc::Receiver<ResultPiece>, RestError> {
-    let session = session(call);
+    let session = call.service.sql_session(&call.user);
     let service = call.service.clone();
     let (sender, pieces) = mpsc::channel(1);
     let running = async move {
@@ -161,15 +153,4 @@ fn parameters(given: &Json) -> Result<Vec<Value>, RestError> {
         return Ok(Vec::new());
     }
     given.as_array().and_then(|all| all.iter().map(value).collect()).ok_or_else(wrong)
-}
-
-fn session(call: &Call) -> SqlSession {
-    SqlSession::new(SqlEndpoints {
-        client: call.user.client.clone(),
-        registry: call.service.schemas.client(),
-        registry_url: None,
-        connect: Box::new(NoWorkers),
-        masks: None,
-        protection: None,
-    })
 }

@@ -6,13 +6,16 @@ mod instances;
 mod memory;
 mod producers;
 mod schemas;
+mod sessions;
 mod styles;
+mod workers;
 
 pub(crate) use instance::{Instance, Reading, Source};
 pub(crate) use memory::{Memory, Room, UNIT_BYTES};
 pub(crate) use ottla_schema::client::Naming;
 pub(crate) use producers::{Outgoing, OutgoingHeaders, Sender};
 pub(crate) use schemas::Writer;
+pub use workers::WorkerPresence;
 
 use super::error::RestError;
 use super::settings::RestConfig;
@@ -29,11 +32,13 @@ use ottla_web::{Parsers, has_authorizer};
 use parking_lot::Mutex;
 use producers::Producers;
 use schemas::Schemas;
+use sessions::SessionCaches;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use styles::TopicStyles;
 use tokio::sync::OnceCell;
+use workers::ViewWorkers;
 
 /// Threads that parse schemas, check values and decode large ones.
 const PARSERS: usize = 2;
@@ -59,6 +64,8 @@ pub(crate) struct Service {
     pub(crate) parsers: Parsers,
     pub(crate) memory: Memory,
     pub(crate) sql_gate: QueryGate,
+    pub(crate) workers: ViewWorkers,
+    sql_caches: SessionCaches,
     anonymous: OnceCell<Arc<User>>,
     /// Whether the cluster has an authorizer, and when it was asked. A leaf lock.
     authorizer: Mutex<Option<(bool, Monotonic)>>,
@@ -68,6 +75,8 @@ impl Service {
     pub(crate) fn new(host: &Host, config: &RestConfig, stored: Option<StoredUsers>) -> Result<Service, String> {
         let registry = config.registry.as_ref().map(RegistryClient::new).transpose().map_err(|fault| fault.0)?;
         let cache = registry.map(|client| Arc::new(SchemaCache::new(host, client)));
+        let workers = ViewWorkers::default();
+        workers.name(&config.options.worker_urls, &config.given, Box::new(|| true))?;
         Ok(Service {
             host: host.clone(),
             config: config.clone(),
@@ -82,6 +91,8 @@ impl Service {
             parsers: Parsers::new(host, PARSERS),
             memory: Memory::new(),
             sql_gate: QueryGate::new("proxy-sql", QUERIES_MAX, QUERY_WAIT_MAX),
+            workers,
+            sql_caches: SessionCaches::default(),
             anonymous: OnceCell::new(),
             authorizer: Mutex::default(),
         })

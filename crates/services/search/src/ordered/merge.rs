@@ -27,6 +27,7 @@ const EMPTY_FETCH_PAUSE: Duration = Duration::from_millis(100);
 struct Fetcher<'c> {
     client: &'c Client,
     is_committed: bool,
+    bytes_max: usize,
 }
 
 /// What happens next in the stream.
@@ -111,7 +112,7 @@ impl<'c> Merge<'c> {
                 }
             }));
         }
-        let fetcher = Fetcher { client, is_committed };
+        let fetcher = Fetcher { client, is_committed, bytes_max: usize::MAX };
         let waiting = (0..partitions.len()).collect();
         Merge {
             fetcher,
@@ -127,6 +128,12 @@ impl<'c> Merge<'c> {
     #[must_use]
     pub fn ordered_by(self, time_of: RecordTime<'c>) -> Merge<'c> {
         Merge { time_of, ..self }
+    }
+
+    /// Makes each fetch smaller. A broker does not know where a range ends, and fills its response with the records behind it.
+    #[must_use]
+    pub fn fetching_at_most(self, bytes_max: usize) -> Merge<'c> {
+        Merge { fetcher: Fetcher { bytes_max, ..self.fetcher }, ..self }
     }
 
     /// Hands each step to `reader`, until all is read or the reader has enough.
@@ -289,7 +296,7 @@ impl Partition {
     }
 
     fn range(&self, fetcher: Fetcher<'_>, bytes_max: usize) -> ReadRange {
-        let bytes_max = i32::try_from(bytes_max).unwrap_or(i32::MAX);
+        let bytes_max = i32::try_from(bytes_max.min(fetcher.bytes_max)).unwrap_or(i32::MAX);
         ReadRange { offsets: self.left.clone(), bytes_max, is_committed: fetcher.is_committed }
     }
 

@@ -12,3 +12,4 @@ mod view_sources;
 pub(crate) use definer::{Definer, Definition, MissingTopic, TopicCatalog, TopicShape};
 pub(crate) use entries::{CatalogEntry, SqlCatalog};
 pub(crate) use rows::{GivenRow, given_row};
+pub(crate) use view::VIEW_COMPACTION_LAG_MS;

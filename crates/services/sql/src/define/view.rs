@@ -16,6 +16,9 @@ use crate::view::{PackedPlan, StoredPlan};
 use ottla_client::data::Part;
 use std::collections::BTreeSet;
 
+/// For so long, the topic of a view keeps a row that was replaced.
+pub(crate) const VIEW_COMPACTION_LAG_MS: u32 = 120_000;
+
 const OPTIONS: [&str; 9] = [
     "KAFKA_TOPIC",
     "PARTITIONS",
@@ -27,6 +30,10 @@ const OPTIONS: [&str; 9] = [
     "VALUE_SCHEMA_FULL_NAME",
     "ACCEPT_LOSS",
 ];
+
+/// The active segment is never compacted, so it is closed early. The lag lets a reader finish with the commit at which it has begun.
+const TOPIC_SETTINGS: [(&str, u32); 3] =
+    [("segment.bytes", 64 << 20), ("segment.ms", 60_000), ("min.compaction.lag.ms", VIEW_COMPACTION_LAG_MS)];
 
 /// The name of the key of a view whose columns have no unique key.
 const OWN_KEY: &str = "ROWKEY";
@@ -202,7 +209,10 @@ impl Definer<'_> {
         }
         let partitions = before.map_or(1, |view| view.target.partitions);
         let usual = self.topics.shape(source)?.map(|shape| TopicShape { partitions, ..shape });
-        let missing = self.missing_topic(target, options, usual)?;
+        let mut missing = self.missing_topic(target, options, usual)?;
+        missing
+            .iter_mut()
+            .for_each(|it| it.settings.extend(TOPIC_SETTINGS.map(|(name, value)| (name, value.to_string()))));
         if before.is_some() && !is_new {
             target.partitions = partitions;
         }

@@ -12,6 +12,6 @@ mod plan;
 mod rewrite;
 mod run;
 
-pub(crate) use operators::{FiniteStatement, HashJoin, RecordBounds, RowOperator, RowStep, SelectedKey, TopicScan};
+pub(crate) use operators::{FiniteStatement, HashJoin, RecordBounds, RowOperator, RowStep, SelectedKeys, TopicScan};
 pub(crate) use plan::{FinitePlanner, QuerySources};
 pub(crate) use run::{EarlyEnd, FiniteRun, Flow, ReadEvent, TopicRecords, rollup_levels, subtotal_keys, with_ranks};

@@ -60,14 +60,15 @@ pub(crate) struct RecordBounds {
     pub(crate) times: RangeInclusive<i64>,
     pub(crate) partitions: RangeInclusive<i64>,
     pub(crate) offsets: RangeInclusive<i64>,
-    pub(crate) key: Option<SelectedKey>,
+    pub(crate) key: Option<SelectedKeys>,
 }
 
-/// The one key of a table that a condition allows.
+/// The only keys of a table that a condition allows.
 #[derive(Clone, PartialEq, Debug)]
-pub(crate) struct SelectedKey {
+pub(crate) struct SelectedKeys {
     pub(crate) table: crate::catalog::Relation,
-    pub(crate) values: Vec<Value>,
+    /// For each key, a value of each key column.
+    pub(crate) values: Vec<Vec<Value>>,
 }
 
 #[derive(Clone, serde::Serialize, serde::Deserialize)]
@@ -119,6 +120,11 @@ impl TopicScan {
             used_fields: None,
             prefilter: Vec::new(),
         }
+    }
+
+    /// Returns whether it reads a view, other than by its keys.
+    pub(crate) fn is_of_whole_view(&self) -> bool {
+        self.source.relation.is_view && self.bounds.key.is_none() && !self.needs_keys
     }
 
     pub(crate) fn is_of_table(&self) -> bool {

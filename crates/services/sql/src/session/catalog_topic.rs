@@ -21,10 +21,10 @@ const RESULT_HEADER: &[u8] = b"__ottla.time";
 const NEWEST_OFFSETS: i64 = 100;
 
 /// The catalog as of an offset.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct CatalogSnapshot {
     pub(super) catalog: SqlCatalog,
-    end: i64,
+    pub(super) end: i64,
 }
 
 impl ClusterTopics {

@@ -1,5 +1,6 @@
 //! A session, and which code carries out each statement.
 
+use super::cache::SessionCache;
 use super::catalog_topic::{CATALOG_TOPIC, CatalogSnapshot};
 use super::topics::ClusterTopics;
 use super::workers::ConnectApi;
@@ -60,6 +61,7 @@ impl SqlSession {
         let topics = ClusterTopics {
             created: RefCell::default(),
             client,
+            cache: Arc::default(),
             schemas,
             masks,
             samples: RefCell::default(),
@@ -70,17 +72,38 @@ impl SqlSession {
         SqlSession { topics, connect, registry_url, settings: QuerySettings::default(), protection, memory }
     }
 
+    /// Returns it with what other sessions of the same login have learned.
+    #[must_use]
+    pub fn sharing(mut self, cache: Arc<SessionCache>) -> SqlSession {
+        self.topics.cache = cache;
+        self
+    }
+
     /// Carries a statement out. After an error, nothing of it has been created.
     pub fn execute(&mut self, statement: &Statement<'_>, out: &mut dyn ResultSink) -> Result<(), SqlError> {
         if let StatementTree::Set { name, value } = &statement.tree {
             return self.settings.set(name, value.as_deref()).map_err(|error| error.or_at(statement.span));
         }
         self.topics.samples.take();
-        let mut snapshot = self.snapshot(statement, out)?;
+        if let StatementTree::Select(select) = &statement.tree {
+            return self.select(self.definer(&self.snapshot(statement, out)?.catalog), select, out);
+        }
+        // Other statements decide by the present topics, and may change them.
+        self.topics.forget();
+        let outcome = self.administer(statement, Arc::unwrap_or_clone(self.snapshot(statement, out)?), out);
+        self.topics.forget();
+        outcome
+    }
+
+    fn administer(
+        &self,
+        statement: &Statement<'_>,
+        mut snapshot: CatalogSnapshot,
+        out: &mut dyn ResultSink,
+    ) -> Checked<()> {
         let catalog = &snapshot.catalog;
         let definer = self.definer(catalog);
         match &statement.tree {
-            StatementTree::Select(select) => self.select(definer, select, out),
             StatementTree::Create(create) if create.is_view => {
                 self.define(self.searched(|| definer.create(statement, create))?, &mut snapshot, out)
             }
@@ -109,7 +132,7 @@ impl SqlSession {
             StatementTree::DescribeFunction(name) => super::listings::describe_function(name, out),
             StatementTree::ExplainQuery(name) => self.explain_query(catalog, name, out),
             StatementTree::ExplainSelect(select) => self.explain_select(definer, select, out),
-            StatementTree::Set { .. } => Ok(()),
+            StatementTree::Set { .. } | StatementTree::Select(_) => unreachable!("`execute` carries these out"),
             StatementTree::AssertRow(_) | StatementTree::AssertDeletion(_) | StatementTree::AssertNoMore(_) => {
                 Err(statement.span.error("ASSERT belongs into a file for ottla sql test"))
             }
@@ -134,15 +157,15 @@ impl SqlSession {
     }
 
     /// Reads the catalog. A user who may not read it can still select from topics.
-    fn snapshot(&self, statement: &Statement<'_>, out: &mut dyn ResultSink) -> Checked<CatalogSnapshot> {
+    fn snapshot(&self, statement: &Statement<'_>, out: &mut dyn ResultSink) -> Checked<Arc<CatalogSnapshot>> {
         self.topics.is_catalog_hidden.set(false);
-        match self.topics.read_catalog() {
+        match self.topics.present_catalog() {
             Err(_) if !statement.changes_cluster() && self.is_catalog_denied() => {
                 self.topics.is_catalog_hidden.set(true);
                 out.warn(&format!(
                     "This login may not read {CATALOG_TOPIC}, so each name means a topic. The topic of a view or a declared table also has its replaced rows; AS OF NOW behind its name leaves those out."
                 ));
-                Ok(CatalogSnapshot::default())
+                Ok(Arc::default())
             }
             read => read.map_err(|why| SqlError::new(format!("the catalog in {CATALOG_TOPIC} cannot be read: {why}"))),
         }

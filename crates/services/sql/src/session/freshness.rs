@@ -67,17 +67,20 @@ impl SqlSession {
         out: &mut dyn ResultSink,
     ) -> Checked<()> {
         let is_strict = self.settings.is(&STALE_ROWS, "fail");
-        for query in writers(sources, catalog) {
+        for query in writers(sources, catalog).into_iter().filter(|query| !self.topics.was_healthy(&query.name)) {
+            let mut gaps = Vec::new();
             let title = format!("{} {}", query.target.noun(), query.target.name);
             let staleness = self.group_offsets(query).and_then(|offsets| {
                 let status = ViewStatus::of_offsets(&offsets).filter(|_| query.view.is_some());
-                status
-                    .iter()
-                    .flat_map(omissions)
-                    .for_each(|gap| out.warn(&format!("The view {} {gap}.", query.target.name)));
+                gaps.extend(status.iter().flat_map(omissions));
                 self.staleness(query, &offsets)
             });
+            gaps.iter().for_each(|gap| out.warn(&format!("The view {} {gap}.", query.target.name)));
             let complaint = match staleness {
+                Ok(None) if gaps.is_empty() => {
+                    self.topics.note_healthy(&query.name);
+                    continue;
+                }
                 Ok(None) => continue,
                 Ok(Some(complaint)) => complaint,
                 // The right to read a table does not include the right to see its query.

@@ -2,6 +2,7 @@
 
 mod backlog;
 mod by_key;
+mod cache;
 mod captured;
 mod catalog_topic;
 mod changes;
@@ -16,10 +17,13 @@ mod samples;
 mod select;
 mod terminate;
 mod topics;
+mod view_ends;
+mod view_rows;
 mod views;
 mod warnings;
 mod workers;
 
+pub use cache::SessionCache;
 pub use catalog_topic::CATALOG_TOPIC;
 pub use dispatch::{SqlEndpoints, SqlSession, TopicProtection};
 pub use gate::{GateError, QueryDeadline, QueryGate, QueryTimeout};

@@ -192,7 +192,9 @@ impl ClusterTopics {
 
 impl TopicCatalog for ClusterTopics {
     fn shape(&self, topic: &str) -> Checked<Option<TopicShape>> {
-        Ok(self.describe(topic)?.map(|topic| TopicShape {
+        let described =
+            self.recent_log(topic).map_or_else(|| self.describe(topic), |log| Ok(Some(log.topic.clone())))?;
+        Ok(described.map(|topic| TopicShape {
             partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
             // A partition that moves has more replicas for a while.
             replicas: topic.partitions.iter().filter_map(|partition| partition.replicas.len().try_into().ok()).min(),

@@ -2,12 +2,12 @@
 
 use super::catalog_topic::CATALOG_TOPIC;
 use super::dispatch::SqlSession;
-use super::records::ClusterRecords;
+use super::records::{ClusterRecords, TableAccess};
 use crate::bare::{ResultSink, list, text};
 use crate::define::{Definer, TopicCatalog};
 use crate::error::{Checked, SqlError};
 use crate::expression::NameUses;
-use crate::finite::{FinitePlanner, FiniteRun, SelectedKey};
+use crate::finite::{FinitePlanner, FiniteRun};
 use crate::plan::{Grouping, Purpose, QueryPlan};
 use crate::settings::{ERRORS_AS_NULL, TOLERANCE};
 use crate::syntax::tree::Select;
@@ -95,11 +95,12 @@ impl SqlSession {
             self.check_freshness(&sources, definer.catalog, out)?;
             return self.follow(select, (plan, uses.take()), &definer.catalog.types(), out);
         }
-        let by_key = |key: &SelectedKey| self.key_read(key, definer.catalog);
+        let budget = self.budget();
+        let tables = TableAccess { catalog: definer.catalog, connect: &*self.connect, budget: &budget };
         let run = FiniteRun {
-            records: &ClusterRecords::new(&self.topics).with_warnings().with_keys(&by_key),
+            records: &ClusterRecords::new(&self.topics).with_warnings().with_tables(tables),
             surroundings: self.surroundings(),
-            budget: self.budget(),
+            budget: budget.clone(),
             skips: self.settings.is(&TOLERANCE, "all"),
         };
         // A subquery can meet a field that no sample has. It runs before the first row is shown.

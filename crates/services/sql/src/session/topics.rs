@@ -24,6 +24,7 @@ pub(super) struct ClusterTopics {
     /// The topics that this session has created lately, each with the time until which a broker may still lack it.
     pub(super) created: RefCell<BTreeMap<String, Monotonic>>,
     pub(super) client: Client,
+    pub(super) cache: Arc<super::cache::SessionCache>,
     pub(super) schemas: Arc<dyn SchemaStore>,
     /// Returns whether the console hides a part of a topic's records.
     pub(super) masks: Option<crate::topology::ColumnMasks>,

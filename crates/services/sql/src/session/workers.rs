@@ -1,6 +1,8 @@
 //! The requests to Connect.
 
 use crate::error::{Checked, SqlError};
+use crate::stored::{INDEXING_TASK, KeyLocation};
+use data_encoding::BASE64URL_NOPAD;
 use ottla_net::http::{Method, StatusCode, escape};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
@@ -56,6 +58,13 @@ impl dyn ConnectApi {
     pub(super) fn peek_state(&self, connector: &str) -> Option<String> {
         let status = self.peek(&format!("/connectors/{}/status", escape(connector)), PEEK_TIMEOUT)?;
         Some(ConnectorState::of(Some(&status)).state)
+    }
+
+    /// Asks the worker that runs a query where a key is. Without its response, the topic is scanned, which gives the same rows.
+    pub(super) fn locate(&self, connector: &str, key: &[u8]) -> Option<Vec<KeyLocation>> {
+        let key = BASE64URL_NOPAD.encode(key);
+        let target = format!("/connectors/{}/tasks/{INDEXING_TASK}/locations?key={key}", escape(connector));
+        serde_json::from_value(self.peek(&target, PEEK_TIMEOUT)?).ok()
     }
 
     pub(super) fn state(&self, connector: &str) -> Checked<ConnectorState> {

@@ -4,6 +4,7 @@
 
 use super::keys::{KeyLocation, TableKeys};
 use crate::catalog::Relation;
+use crate::formats::{SchemaHeaders, SchemaStore};
 use ottla_client::{Client, Wait};
 use ottla_connector::plugin::{ApplicationTask, KeyLocator, TaskObserver};
 use ottla_connector::{Done, Properties, host};
@@ -40,6 +41,7 @@ impl IndexGuard {
 
 struct TableIndexer {
     table: Relation,
+    schemas: Arc<dyn SchemaStore>,
     host: Host,
     directory: PathBuf,
     memory_bytes: usize,
@@ -51,15 +53,17 @@ struct TableIndexer {
 /// Starts the index of a query's result, if this task has to keep one.
 pub(super) fn start_index(
     table: &Relation,
+    schemas: Arc<dyn SchemaStore>,
     task: &ApplicationTask,
     observer: &dyn TaskObserver,
 ) -> Done<Option<IndexGuard>> {
-    if task.id != INDEXING_TASK || TableKeys::of(table).is_none() {
+    if task.id != INDEXING_TASK || TableKeys::of(table, &schemas).is_none() {
         return Ok(None);
     }
     let own = |(name, value): (&String, &String)| Some((name.strip_prefix("consumer.")?.to_owned(), value.clone()));
     let indexer = Arc::new(TableIndexer {
         table: table.clone(),
+        schemas,
         host: host(),
         directory: std::path::Path::new(&task.state_dir).join("keys"),
         memory_bytes: observer.memory_bytes(),
@@ -96,7 +100,7 @@ impl TableIndexer {
     }
 
     async fn follow(&self, stopped: &mut watch::Receiver<()>) -> Result<(), Box<dyn std::error::Error>> {
-        let Some(mut keys) = TableKeys::of(&self.table) else { return Ok(()) };
+        let Some(mut keys) = TableKeys::of(&self.table, &self.schemas) else { return Ok(()) };
         let config =
             Client::config().host(self.host.clone()).set("client.id", "ottla-sql-index").set_all(&self.client_settings);
         let client = tokio::select! {
@@ -107,7 +111,8 @@ impl TableIndexer {
         let (host, topic) = (self.host.clone(), &self.table.topic);
         let index = Arc::new(KeyIndex::open(host, &self.directory, self.memory_bytes, topic, keys.window_bytes)?);
         *self.index.lock() = Arc::downgrade(&index);
-        Ok(index.follow(&client, &mut |key, out| keys.append(key, out), stopped.changed()).await?)
+        let mut form = |key: &[u8], out: &mut Vec<u8>| Ok(keys.append(key, SchemaHeaders::default(), out)?);
+        index.follow(&client, &mut form, stopped.changed()).await
     }
 }
 

@@ -58,7 +58,7 @@ impl Application for QueryApplication {
                 () = observer.stopping() => return Ok(()),
                 catalog = Box::pin(self.follow_catalog(&task)) => catalog?,
             };
-            let index = start_index(&self.query.target, &task, observer)?;
+            let index = start_index(&self.query.target, self.schemas(&task)?, &task, observer)?;
             let mut ran = Ok(ControlFlow::Continue(()));
             while matches!(ran, Ok(ControlFlow::Continue(()))) {
                 ran = Box::pin(self.run_until_changed(&task, &mut catalog, observer)).await;

@@ -13,6 +13,7 @@ use crate::topology::Surroundings;
 use ottla_connector::Value;
 use ottla_streams::{RawRecord, Record};
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 /// `NOW()` is 2026-12-23T12:00.
@@ -64,19 +65,20 @@ impl TopicRecords for TestTopics {
             let is_placed = bounds.partitions.contains(&it.partition.into()) && bounds.offsets.contains(&it.offset);
             topics.contains(&&*it.topic) && is_placed && bounds.times.contains(&it.timestamp)
         });
-        wanted.try_for_each(|RawRecord { topic, partition, offset, timestamp, key, value, headers }| {
-            let (key, value) = (&key.as_deref(), &value.as_deref());
-            take(ReadEvent::Record(Record {
-                topic,
-                partition: *partition,
-                offset: *offset,
-                timestamp: *timestamp,
-                key,
-                value,
-                headers,
-            }))
-        })
+        wanted.try_for_each(|record| pass(record, take))
     }
+
+    fn read_view(&self, topic: &str, take: &mut dyn FnMut(ReadEvent<'_>) -> Flow) -> Flow {
+        let mut seen = BTreeSet::new();
+        let last = self.log.iter().rev().filter(|it| *it.topic == *topic && seen.insert(&it.key));
+        last.filter(|it| it.value.is_some()).try_for_each(|record| pass(record, take))
+    }
+}
+
+fn pass(record: &RawRecord, take: &mut dyn FnMut(ReadEvent<'_>) -> Flow) -> Flow {
+    let RawRecord { ref topic, partition, offset, timestamp, ref key, ref value, ref headers } = *record;
+    let (key, value) = (&key.as_deref(), &value.as_deref());
+    take(ReadEvent::Record(Record { topic, partition, offset, timestamp, key, value, headers }))
 }
 
 impl TestBench {

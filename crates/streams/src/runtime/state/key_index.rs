@@ -24,15 +24,18 @@ const STORE: &str = "keys";
 /// Time between two checks of the topic: for new partitions, and for records that retention has deleted.
 const ROUND: Duration = Duration::from_secs(300);
 const LOCK_WAIT_MAX: Duration = Duration::from_millis(250);
-/// The pause between two fetches at the end of the topic. A user reads a short rest faster than the index can follow it.
-const FETCH_PAUSE: Duration = Duration::from_secs(1);
+/// The pause between two fetches at the end of the topic. Each user reads the records of this time again.
+const FETCH_PAUSE: Duration = Duration::from_millis(100);
 /// The longest wait for records, after which unwritten rows may be due.
 const QUIET_WAIT: Duration = Duration::from_secs(10);
 /// Windows of one key beyond which a scan is the better way.
 const WINDOWS_MAX: usize = 10_000;
 
-/// Returns the bytes by which a key is looked up, from the key without its window. None leaves a record out.
-type KeyForm<'a> = &'a mut dyn FnMut(&[u8], &mut Vec<u8>) -> Option<()>;
+/// Appends the bytes by which a key is looked up, from the key without its window. False leaves a record out.
+type KeyForm<'a> = &'a mut dyn FnMut(&[u8], &mut Vec<u8>) -> Result<bool, KeyIndexError>;
+
+/// Why the index cannot go on: the topic or the directory cannot be used, or the form of a key is unknown now.
+type KeyIndexError = Box<dyn std::error::Error>;
 
 /// The index of one topic.
 pub struct KeyIndex {
@@ -90,14 +93,21 @@ struct KeyBuffers {
 
 impl KeyBuffers {
     /// Computes the index's key for a record. Returns the record's key without its window, or None if the index leaves it out.
-    fn fill<'r>(&mut self, record: &Record<'r>, window_bytes: usize, form: KeyForm<'_>) -> Option<&'r [u8]> {
-        let key = record.key?;
-        let (own, window) = key.split_at_checked(key.len().checked_sub(window_bytes)?)?;
+    fn fill<'r>(
+        &mut self,
+        record: &Record<'r>,
+        window_bytes: usize,
+        form: KeyForm<'_>,
+    ) -> Result<Option<&'r [u8]>, KeyIndexError> {
+        let parts = record.key.and_then(|key| key.split_at_checked(key.len().checked_sub(window_bytes)?));
+        let Some((own, window)) = parts else { return Ok(None) };
         self.formed.clear();
-        form(own, &mut self.formed)?;
+        if !form(own, &mut self.formed)? {
+            return Ok(None);
+        }
         row_key(&self.formed, &mut self.row);
         self.row.extend(window);
-        (self.row.len() <= KEY_BYTES_MAX).then_some(own)
+        Ok((self.row.len() <= KEY_BYTES_MAX).then_some(own))
     }
 }
 
@@ -149,8 +159,8 @@ impl KeyIndex {
     /// Follows the topic until `stop` ends. It blocks its thread while it writes files.
     ///
     /// # Errors
-    /// The topic or the directory cannot be used. The index tells nothing until the next call.
-    pub async fn follow(&self, client: &Client, form: KeyForm<'_>, stop: impl Future) -> Result<(), StreamsError> {
+    /// The topic or the directory cannot be used, or `form` fails. The index tells nothing until the next call.
+    pub async fn follow(&self, client: &Client, form: KeyForm<'_>, stop: impl Future) -> Result<(), KeyIndexError> {
         let rounds = async {
             loop {
                 self.round(client, form).await?;
@@ -163,17 +173,17 @@ impl KeyIndex {
             failed = rounds => failed,
         };
         *self.checked.write() = CheckedTopic::default();
-        followed.and(self.state.write().map_err(StreamsError::from))
+        followed.and(self.state.write().map_err(KeyIndexError::from))
     }
 
-    async fn round(&self, client: &Client, form: KeyForm<'_>) -> Result<(), StreamsError> {
+    async fn round(&self, client: &Client, form: KeyForm<'_>) -> Result<(), KeyIndexError> {
         let mut reader = self.reader(client, form).await?;
         let fetched = self.budget.share(MemoryPool::Fetched);
         let until = self.host.clock.monotonic() + ROUND;
         while self.host.clock.monotonic() < until {
             reader.limit_memory(fetched.equal_part());
             if let Some(Event::Records(held)) = reader.next_event_within(QUIET_WAIT).await? {
-                self.take(&held, form);
+                self.take(&held, form)?;
                 held.done();
             }
             self.state.commit(self.host.clock.monotonic(), || {})?;
@@ -222,7 +232,7 @@ impl KeyIndex {
         let known = self.state.checkpoint(place(at.partition));
         let (rows, mut keys) = (self.state.bases(place(at.partition)).rows, KeyBuffers::default());
         let contradicts = |record: &Record<'_>| {
-            let is_row = record.value.is_some() && keys.fill(record, self.window_bytes, form).is_some();
+            let is_row = record.value.is_some() && matches!(keys.fill(record, self.window_bytes, form), Ok(Some(_)));
             is_row && rows.get(&keys.row).is_none_or(|row| row.timestamp != record.offset)
         };
         if let Some(known) = known.filter(|known| known.doubt(StoreKind::Rows, log).is_none() && is_current(known))
@@ -238,18 +248,23 @@ impl KeyIndex {
         Ok(Checkpoint { kind, log: log.identity, reach: None, offset: log.start, newest: log.start, written_ms: 0 })
     }
 
-    fn take(&self, batch: &Batch, form: KeyForm<'_>) {
+    fn take(&self, batch: &Batch, form: KeyForm<'_>) -> Result<(), KeyIndexError> {
         let mut checked = self.checked.write();
         let count = i32::try_from(checked.partitions.len()).unwrap_or(i32::MAX);
         let Some(IndexedPartition { bases, checkpoint }) = checked.partitions.get_mut(&batch.partition()) else {
-            return;
+            return Ok(());
         };
         let mut keys = KeyBuffers::default();
+        let mut outcome = Ok(());
         let add = |put: &mut dyn FnMut(&[u8], Option<&Row>)| {
             for record in batch.records() {
+                let own = match keys.fill(&record, self.window_bytes, form) {
+                    Ok(own) => own,
+                    Err(error) => return outcome = Err(error),
+                };
                 checkpoint.offset = record.offset + 1;
                 checkpoint.reach = EpochReach::of(record.leader_epoch, checkpoint.offset).or(checkpoint.reach);
-                let Some(own) = keys.fill(&record, self.window_bytes, form) else { continue };
+                let Some(own) = own else { continue };
                 // A deletion in another partition stays, because it may delete a row of the key's own partition.
                 let is_gone = record.value.is_none() && partition_of_key(own, count) == Some(record.partition);
                 put(&keys.row, (!is_gone).then_some(&Row { value: Vec::new(), timestamp: record.offset }));
@@ -258,5 +273,6 @@ impl KeyIndex {
         bases.rows.apply(add);
         // Only this thread writes the directory, so no file gets the rows without their checkpoint.
         self.state.mark(place(batch.partition()), *checkpoint);
+        outcome
     }
 }

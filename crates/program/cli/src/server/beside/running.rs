@@ -11,7 +11,7 @@ use crate::server::service::{Embedded, Settings, checked};
 use crate::server::{backup, balancer, connect, console, lake, registry, rest};
 use ottla_broker::Broker;
 use ottla_connect::RunningWorker;
-use ottla_console::Console;
+use ottla_console::{Console, Presence};
 use ottla_host::Host;
 use ottla_metadata::settings::BrokerConfig;
 use ottla_net::http::Origin;
@@ -84,6 +84,7 @@ impl<'a> Services<'a> {
         }
         if let Some(settings) = &beside.worker {
             services.open_worker(settings).await?;
+            services.introduce_worker_to_proxy();
         }
         if let Some(embedded) = &beside.console {
             services.open_console(embedded).await?;
@@ -218,6 +219,18 @@ impl<'a> Services<'a> {
         settings.insert(LISTENERS.to_owned(), part.origin.to_string());
         self.worker = Some((part, settings));
         Ok(())
+    }
+
+    fn introduce_worker_to_proxy(&self) {
+        let (Some((_, proxy)), Some((part, worker)), Some(url)) = (&self.rest, &self.worker, self.worker_url()) else {
+            return;
+        };
+        let presence = part.neighbour(self.node.broker, connect::config_topic(worker).to_owned());
+        if let Err(error) = proxy.set_own_worker(url, Box::new(move || matches!(presence(), Presence::Used))) {
+            tracing::warn!(
+                "the REST proxy cannot reach the Connect worker, so its reads by key scan a partition: {error}"
+            );
+        }
     }
 
     async fn open_console(&mut self, embedded: &Embedded) -> Result<(), Failure> {

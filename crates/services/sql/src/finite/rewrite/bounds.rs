@@ -1,19 +1,24 @@
-//! Finds the times, partitions and offsets, or the key of a table, to which `WHERE` confines a scan.
+//! Finds the times, partitions and offsets, or the keys of a table, to which `WHERE` confines a scan.
 
 use crate::expression::{Expression, Operator};
-use crate::finite::operators::{RecordBounds, SelectedKey, TopicScan};
+use crate::finite::operators::{RecordBounds, SelectedKeys, TopicScan};
 use crate::plan::{PlannedSource, SourceField};
 use crate::syntax::tree::Comparison;
+use crate::types::{SqlType, TimeRules, time};
 use ottla_connector::Value;
 use ottla_connector::data::date::instant;
 use std::ops::RangeInclusive;
+use std::slice;
+
+/// A longer list of keys is read by a scan.
+const KEYS_MAX: usize = 1000;
 
 pub(super) fn record_bounds(scan: &TopicScan, conditions: &[&Expression]) -> RecordBounds {
     let source = &scan.source;
     let mut bounds = RecordBounds::default();
     // The last record of a key can be anywhere, and replaces those before it.
     if scan.is_of_table() {
-        return RecordBounds { key: selected_key(source, conditions), ..bounds };
+        return RecordBounds { key: selected_keys(source, conditions), ..bounds };
     }
     for (column, allowed) in conditions.iter().filter_map(|condition| allowed_values(condition)) {
         let known = match source.fields.get(column) {
@@ -27,25 +32,60 @@ pub(super) fn record_bounds(scan: &TopicScan, conditions: &[&Expression]) -> Rec
     bounds
 }
 
-fn selected_key(source: &PlannedSource, conditions: &[&Expression]) -> Option<SelectedKey> {
-    let value = |key: usize| {
-        let column = source.fields.iter().position(|field| *field == SourceField::Key(key))?;
-        conditions.iter().find_map(|condition| demanded(condition, column))
-    };
-    let values = (0..source.relation.key.columns.len()).map(value).collect::<Option<_>>()?;
-    Some(SelectedKey { table: source.relation.clone(), values })
+/// Returns each combination of the values that the key columns may have.
+fn selected_keys(source: &PlannedSource, conditions: &[&Expression]) -> Option<SelectedKeys> {
+    let mut keys = vec![Vec::new()];
+    for (at, (_, of)) in source.relation.key.columns.iter().enumerate() {
+        let column = source.fields.iter().position(|field| *field == SourceField::Key(at))?;
+        let values = conditions.iter().filter_map(|condition| demanded(condition, column, of)).min_by_key(Vec::len)?;
+        if keys.len() * values.len() > KEYS_MAX {
+            return None;
+        }
+        keys = keys.iter().flat_map(|key| values.iter().map(move |it| [key, slice::from_ref(it)].concat())).collect();
+    }
+    Some(SelectedKeys { table: source.relation.clone(), values: keys })
 }
 
-/// Returns the constant that a column must equal for a condition to hold.
-fn demanded(condition: &Expression, column: usize) -> Option<Value> {
-    let (Operator::Comparison(Comparison::Equal), [left, right]) = (&condition.operator, &condition.operands[..])
-    else {
-        return None;
+/// Returns the constants of which a column must equal one for a condition to hold.
+fn demanded(condition: &Expression, column: usize, of: &SqlType) -> Option<Vec<Value>> {
+    let is_own = |it: &Expression| match (&it.operator, &it.operands[..]) {
+        (Operator::SortableTime(_), [text]) => text.column() == Some(column),
+        _ => it.column() == Some(column),
     };
-    [(left, right), (right, left)].into_iter().find_map(|(own, other)| {
-        let fits = other.of == own.of || other.of.is_integer() && own.of.is_integer() && other.of.widens_to(&own.of);
-        (own.column() == Some(column) && fits).then(|| other.clone().cast_to(&own.of).folded().constant().cloned())?
-    })
+    let parts = condition.operands.iter().map(|part| demanded(part, column, of));
+    let items = match (&condition.operator, &condition.operands[..]) {
+        (Operator::And | Operator::NullAsFalse, _) => return parts.flatten().min_by_key(Vec::len),
+        (Operator::Or, _) => return Some(parts.collect::<Option<Vec<_>>>()?.concat()),
+        (Operator::Comparison(Comparison::Equal), [item, own]) if is_own(own) => vec![item.clone()],
+        (Operator::Comparison(Comparison::Equal) | Operator::In | Operator::InSorted, [own, items @ ..])
+            if is_own(own) =>
+        {
+            items.to_vec()
+        }
+        (Operator::Call(site), [own, array]) if site.function.name == "EQUALS_ANY" && is_own(own) => {
+            let (Some(Value::Array(all)), SqlType::Array(of)) = (array.constant(), &array.of) else { return None };
+            all.iter().map(|it| Expression::leaf(Operator::Constant(it.clone()), (**of).clone(), array.span)).collect()
+        }
+        _ => return None,
+    };
+    items.into_iter().filter(|item| item.constant() != Some(&Value::Null)).map(|item| key_value(item, of)).collect()
+}
+
+/// Returns a constant as a value of a key column, if only that value equals it.
+fn key_value(item: Expression, of: &SqlType) -> Option<Value> {
+    let is_number = item.of.is_integer() && of.is_integer() || item.of == SqlType::Numeric && of.has_any_scale();
+    match item.constant()? {
+        // One time has many spellings.
+        Value::String(text) if *of == SqlType::TimeText => (!may_be_time(text)).then(|| Value::String(text.clone())),
+        _ if item.of == *of || is_number => item.cast_to(of).folded().constant().cloned(),
+        _ => None,
+    }
+}
+
+/// The binder may have replaced a time by the text that sorts it, which has a colon.
+fn may_be_time(text: &str) -> bool {
+    text.contains(':') && !text.starts_with(char::is_alphabetic)
+        || time::sortable_time(text, TimeRules::Exact).is_some()
 }
 
 /// Returns a column, and a range that has all its values which meet a condition.

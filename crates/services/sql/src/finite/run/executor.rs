@@ -59,6 +59,9 @@ pub(crate) trait TopicRecords {
         times: Option<&ColumnTimes>,
         take: &mut dyn FnMut(ReadEvent<'_>) -> Flow,
     ) -> Flow;
+
+    /// Reads the last record of each key of a view's topic, in any order. Deletions are left out.
+    fn read_view(&self, topic: &str, take: &mut dyn FnMut(ReadEvent<'_>) -> Flow) -> Flow;
 }
 
 /// What a result lacks.

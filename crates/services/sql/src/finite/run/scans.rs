@@ -1,7 +1,7 @@
 //! The operators that read topics.
 
 use super::executor::{EarlyEnd, Flow, ReadEvent, RowExecutor, RowTaker};
-use crate::bare::{BareQuery, CheckedSchemas, ColumnTimes, FetchedRecord, ResultColumn, ResultSink};
+use crate::bare::{BareQuery, CheckedSchemas, FetchedRecord, ResultColumn, ResultSink};
 use crate::expression::may_meet;
 use crate::finite::operators::{RecordBounds, TopicScan};
 use crate::plan::{PlannedSource, QueryPlan};
@@ -12,6 +12,9 @@ use ottla_connector::Value;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
+/// A view whose selected rows take less memory is returned in the order of its keys.
+const SORTED_BYTES_MAX: usize = 4 << 20;
+
 /// Passes the results of a topology to the next operator.
 struct TopologyResults<'a, 'e> {
     executor: &'a RowExecutor<'e>,
@@ -21,7 +24,9 @@ struct TopologyResults<'a, 'e> {
 
 impl RowExecutor<'_> {
     pub(super) fn scan(&self, scan: &TopicScan, take: RowTaker<'_>) -> Flow {
-        if scan.is_of_table() {
+        if scan.is_of_whole_view() {
+            return self.scan_view(scan, take);
+        } else if scan.is_of_table() {
             return self.scan_table(scan, take);
         }
         self.each_record(scan, &mut |SourceRow { row, .. }| match row {
@@ -31,6 +36,32 @@ impl RowExecutor<'_> {
                 Ok(())
             }
         })
+    }
+
+    /// Returns the rows of a view. A large view is never held in memory, so its rows have no order.
+    fn scan_view(&self, scan: &TopicScan, take: RowTaker<'_>) -> Flow {
+        let mut first_rows = Vec::new();
+        let mut bytes = 0;
+        let bytes_max = SORTED_BYTES_MAX.min(self.budget.bytes_max() / 8);
+        let mut held = self.memory();
+        self.each_record(scan, &mut |SourceRow { key, row, .. }| {
+            let SqlRow::Values(row) = row else { return Ok(()) };
+            if bytes > bytes_max {
+                held.remove(bytes);
+                first_rows.drain(..).try_for_each(|(_, row)| self.settle(take(row)))?;
+                return take(row);
+            }
+            if may_meet(&scan.prefilter, &row, self.rules()) {
+                let own_bytes = row_bytes(key.values()) + row_bytes(&row);
+                held.add(own_bytes)?;
+                bytes += own_bytes;
+                first_rows.push((RowKey(key.values().to_vec()), row));
+            }
+            Ok(())
+        })?;
+        drop(held);
+        first_rows.sort_by(|(left, _), (right, _)| left.cmp(right));
+        first_rows.into_iter().try_for_each(|(_, row)| self.settle(take(row)))
     }
 
     /// Returns the last row of each key, in the order of the keys.
@@ -74,11 +105,18 @@ impl RowExecutor<'_> {
     /// Names or skips a record for which `take` fails.
     pub(super) fn each_fetched(&self, scan: &TopicScan, take: &mut dyn FnMut(FetchedRecord<'_>) -> Flow) -> Flow {
         let row_bytes_max = scan.source.row_estimate();
-        self.read(&[&scan.source.relation.topic], &scan.bounds, None, &mut |record| {
-            let FetchedRecord { topic, partition, offset, value, .. } = record;
-            self.budget.admit(row_bytes_max(*value))?;
-            self.settle_of(take(record), || format!("the record at offset {offset} of {topic}-{partition}"))
-        })
+        let mut take_event = |event: ReadEvent<'_>| {
+            self.handle(event, &mut |record| {
+                let FetchedRecord { topic, partition, offset, value, .. } = record;
+                self.budget.admit(row_bytes_max(*value))?;
+                self.settle_of(take(record), || format!("the record at offset {offset} of {topic}-{partition}"))
+            })
+        };
+        let topic = &scan.source.relation.topic;
+        if scan.is_of_whole_view() {
+            return self.records.read_view(topic, &mut take_event);
+        }
+        self.records.read(&[topic], &scan.bounds, None, &mut take_event)
     }
 
     /// Ends the run if a record needs wider columns.
@@ -93,14 +131,8 @@ impl RowExecutor<'_> {
         wider.map_or(Ok(()), |wider| Err(EarlyEnd::Widened(wider.into())))
     }
 
-    fn read(
-        &self,
-        topics: &[&str],
-        bounds: &RecordBounds,
-        times: Option<&ColumnTimes>,
-        take: &mut dyn FnMut(FetchedRecord<'_>) -> Flow,
-    ) -> Flow {
-        self.records.read(topics, bounds, times, &mut |event| match event {
+    fn handle(&self, event: ReadEvent<'_>, take: &mut dyn FnMut(FetchedRecord<'_>) -> Flow) -> Flow {
+        match event {
             ReadEvent::Record(record) => take(record),
             ReadEvent::Fetching(share) => {
                 self.out.borrow_mut().progress(share);
@@ -110,7 +142,7 @@ impl RowExecutor<'_> {
                 self.out.borrow_mut().warn(&sentence);
                 Ok(())
             }
-        })
+        }
     }
 
     pub(super) fn run_topology(&self, plan: &QueryPlan, select: &Select, take: RowTaker<'_>) -> Flow {
@@ -120,8 +152,9 @@ impl RowExecutor<'_> {
         let mut flow = Ok(());
         for sources in plan.reading_order() {
             let topics: Vec<&str> = sources.iter().map(|source| source.relation.topic.as_str()).collect();
-            flow = flow.and_then(|()| {
-                self.read(&topics, &RecordBounds::default(), query.times.clone().as_deref(), &mut |record| {
+            let times = query.times.clone();
+            let mut take_event = |event: ReadEvent<'_>| {
+                self.handle(event, &mut |record| {
                     for (at, source) in
                         plan.sources.iter().enumerate().filter(|(_, it)| it.relation.topic == record.topic)
                     {
@@ -133,7 +166,9 @@ impl RowExecutor<'_> {
                     _ = query.process(record, &mut results)?;
                     std::mem::replace(&mut results.flow, Ok(()))
                 })
-            });
+            };
+            flow = flow
+                .and_then(|()| self.records.read(&topics, &RecordBounds::default(), times.as_deref(), &mut take_event));
         }
         let flow = flow.and_then(|()| Ok(query.finish(&mut results)?));
         if !matches!(flow, Err(EarlyEnd::Failed(_) | EarlyEnd::Widened(_))) {

@@ -74,8 +74,9 @@ impl Application for ViewApplication {
                 observer.stopping().await;
                 return Ok(());
             }
-            let index = start_index(&self.query.target, &task, observer)?;
-            let ran = self.supervise(task, observer).await;
+            let schemas = task_schemas(&task, self.registry_url.as_deref())?;
+            let index = start_index(&self.query.target, schemas.clone(), &task, observer)?;
+            let ran = self.supervise(task, schemas, observer).await;
             if let Some(index) = index {
                 index.stop().await;
             }
@@ -85,12 +86,17 @@ impl Application for ViewApplication {
 }
 
 impl ViewApplication {
-    async fn supervise(&self, task: ApplicationTask, observer: &dyn TaskObserver) -> Done {
+    async fn supervise(
+        &self,
+        task: ApplicationTask,
+        schemas: Arc<dyn SchemaStore>,
+        observer: &dyn TaskObserver,
+    ) -> Done {
         let (stop, stopped) = watch::channel(());
         let (reports, reported) = watch::channel(ViewReport::default());
         let thread = ViewThread {
             query: self.query.clone(),
-            schemas: task_schemas(&task, self.registry_url.as_deref())?,
+            schemas,
             task,
             host: host(),
             memory_bytes: observer.memory_bytes(),
