@@ -57,7 +57,7 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     ;
     Setting::new("bootstrap.servers", Kind::List, "").doc("Brokers, as `host:port` or `PROTOCOL://host:port`."),
     Setting::new("schema.registry.url", Kind::List, "http://localhost:8081").doc("Nodes of the schema registry. If empty, the formats with a schema are refused."),
-    Setting::new("ottla.connect.basic.auth.user.info", Kind::Password, "").null().doc("`user:password` for those workers."),
+    Setting::new("ottla.connect.basic.auth.user.info", Kind::Password, "").null().doc("`user:password` for the workers of `ottla.connect.url`."),
     Setting::new("authentication.method", Kind::String, "NONE").refused("Basic and Bearer logins are checked as Kafka users; remove the setting"),
     Setting::new("kafka.rest.resource.extension.class", Kind::List, "").refused(NO_JAVA),
     Setting::new("resource.extension.class", Kind::List, "").refused(NO_JAVA),
