@@ -31,7 +31,8 @@ class ReadStory:
         start_services(self.site)
         self.site.create_topic("clicks")
         self._click({f"{number}-user": 1 for number in range(KEYS)})
-        self.site.sql(";".join(f"CREATE MATERIALIZED VIEW v_{name} WITH (FORMAT='{name}', PARTITIONS={1 + (at < 2)}) AS {SELECT}" for at, name in enumerate(FORMATS)))
+        for at, name in enumerate(FORMATS):
+            self.site.sql(f"CREATE MATERIALIZED VIEW v_{name} WITH (FORMAT='{name}', PARTITIONS={1 + (at < 2)}) AS {SELECT}")
         self._click({"7-user": 4, "8-user": -1})
         for name in FORMATS:
             self.site.until_rows(f"SELECT * FROM v_{name} WHERE id IN ({WANTED})", [("7-user", 5), ("9-user", 1)])
@@ -68,7 +69,8 @@ class ReadStory:
             return self._written_bytes() - before
 
         whole = written_by(f"SELECT COUNT(*) FROM {view}")
-        until(f"a read of {view} by key fetches a third of its topic at most", lambda: 3 * written_by(f"SELECT n FROM {view} WHERE id = '9-user'") < whole, within_s=60)
+        until(f"a read of {view} by key fetches a third of its topic at most",
+              lambda: 3 * written_by(f"SELECT n FROM {view} WHERE id = '9-user'") < whole, within_s=60)
 
     def _written_bytes(self) -> int:
         """Returns what the node has written to sockets and files."""
