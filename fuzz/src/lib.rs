@@ -70,6 +70,7 @@ pub const TARGETS: &[Target] = &[
     ("json_scanners", json_scanners),
     ("backup_object", backup_object),
     ("sql_script", sql_script),
+    ("postgres_message", postgres_message),
 ];
 
 thread_local! {
@@ -85,6 +86,11 @@ pub fn iceberg_manifest(data: &[u8]) {
 /// An envelope, a state, an index or a chunk of a backup.
 pub fn backup_object(data: &[u8]) {
     IS_ACCEPTED.set(ottla_backup::readers::is_backup_object(data));
+}
+
+/// A message of a client of PostgreSQL, or a binary parameter behind the number of its type.
+pub fn postgres_message(data: &[u8]) {
+    IS_ACCEPTED.set(ottla_proxy::is_postgres_message(data));
 }
 
 /// Statements of SQL, which are parsed, planned and run on their own sample rows.

@@ -36,6 +36,8 @@ from .peer import command as peer_command
 from .peer import use as use_peer
 from .packages import temporary
 from .programs import GATE_PROGRAMS, bench, prebuilt
+from .postgresql import run as run_postgresql
+from .postgresql.figures import run as read_figures
 from .round_figures import run as round_figures
 from .select_figures import run as select_figures
 from .servers import Node
@@ -232,6 +234,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "sql-figures": sql_figures.run,
     "select-figures": select_figures,
     "view-figures": view_figures.run,
+    "postgresql": run_postgresql,
+    "read-figures": read_figures,
     "round-figures": round_figures,
     "tier": tier.run,
     "tier-short": tier.run_short,
@@ -295,10 +299,10 @@ def _parse(arguments):
     parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect, java-plugins and registry, rounds of streams-judge, seeds of drill, runs of distance-figures, and kills and seeds of sql (default 5)")
     parser.add_argument("--seed", type=int, default=1, help="of the lanes drill and sql, the first seed (default 1)")
     parser.add_argument("--minutes", type=float, default=4, help="of the lane drill, the time after which a seed begins no further event (default 4)")
-    parser.add_argument("--seconds", type=float, default=12, help="of the lanes neighbours, distance-figures and view-figures, the time for which each load or latency is measured (default 12)")
+    parser.add_argument("--seconds", type=float, default=12, help="of the lanes neighbours, distance-figures, read-figures and view-figures, the time for which each load or latency is measured (default 12)")
     parser.add_argument("--workers", default="1,2,8,64", help="of the lane neighbours, Ottla's worker threads in each run (default 1,2,8,64)")
     parser.add_argument("--megabytes", type=int, default=1000, help="of the lanes lake-figures and terminal-figures, the size of the load, at most 220 and 1000 (default 1000)")
-    parser.add_argument("--records", type=int, help="of the lanes select-figures, sql-figures and view-figures, the records of a topic (default 2000000); of neighbours, those that are searched (200000); "
+    parser.add_argument("--records", type=int, help="of the lanes select-figures, sql-figures and view-figures, the records of a topic (default 2000000); of read-figures, the rows (1000000); of neighbours, those that are searched (200000); "
                                                     "of distance-figures, those of a run (50000)")
     parser.add_argument("--peers", help="of the lane sql-figures, some of library,streams,flink (default all)")
     parser.add_argument("--nodes", help="of the lane cluster, the server of each node, such as ottla,ottla,kafka; "

@@ -37,6 +37,8 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
         .doc("Fields of records that the console hides, each as TOPICS:FIELD, such as payments.*:value.card.number."),
     pub(crate) connect_topic: String = Setting::new("ottla.console.connect.topic", Kind::String, "connect-configs")
         .doc("The Connect workers' config.storage.topic. A user needs Read on it to see connectors, and Write to change them."),
+    pub(crate) postgres_url: String = Setting::new("ottla.console.postgresql.url", Kind::String, "")
+        .doc("URL at which PostgreSQL's clients read the views of the first cluster, which the page of each view shows. Inside a broker, the default is its own listener."),
     pub(crate) registry_topic: String = Setting::new("ottla.console.schema.registry.topic", Kind::String, "_schemas")
         .doc("The registry's kafkastore.topic. A user needs Read on it to see schemas, and Write to register them."),
     ;

@@ -1,12 +1,13 @@
 //! Starts and stops the listeners of a REST proxy.
 
 use super::port::{self, Endpoint};
+use super::postgresql::PostgresListener;
 use super::request::BODY_BYTES_MAX;
 use super::settings::RestConfig;
 use super::state::{Service, WorkerPresence};
 use ottla_host::{Host, Tasks};
 use ottla_web::confluent::{Listener, tls_setting};
-use ottla_web::login::{LoginRequirement, StoredUsers};
+use ottla_web::login::StoredUsers;
 use ottla_web::{Limits, Port, Ports};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,6 +20,7 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(5);
 pub struct RestProxy {
     service: Arc<Service>,
     ports: Ports,
+    postgres: Option<PostgresListener>,
 }
 
 impl RestProxy {
@@ -48,20 +50,20 @@ impl RestProxy {
         for at in order {
             let Listener { name, origin } = &config.listeners[at];
             let unusable = |error| format!("the REST proxy cannot serve {origin}: {error}");
-            let requirement = if config.options.serves_anonymous && service.logins.is_unrestricted() {
-                LoginRequirement::Nothing
-            } else {
-                service.logins.requirement(origin).map_err(unusable)?
-            };
+            let requirement = service.requirement(origin).map_err(unusable)?;
             let endpoint = Endpoint::new(service.clone(), requirement);
             let port = Port::open(host, origin, limits, |setting| tls_setting(&config.given, name, setting)).await;
             opened.insert(at, (port.map_err(|error| unusable(error.to_string()))?, endpoint));
         }
+        let postgres = match &config.postgres {
+            Some(origin) => Some(PostgresListener::open(waiting, service.clone(), origin).await?),
+            None => None,
+        };
         let mut ports = Ports::default();
         for (port, endpoint) in opened.into_values() {
             ports.serve(waiting, port, service.audit.around(Arc::new(endpoint)));
         }
-        Ok(RestProxy { service, ports })
+        Ok(RestProxy { service, ports, postgres })
     }
 
     /// Names the Connect worker of this process, which counts unless `ottla.connect.url` is set.
@@ -84,9 +86,16 @@ impl RestProxy {
         self.ports.url().to_owned()
     }
 
+    /// Returns the URL for the clients of PostgreSQL, if it has that listener.
+    #[must_use]
+    pub fn postgres_url(&self) -> Option<String> {
+        self.postgres.as_ref().map(PostgresListener::url)
+    }
+
     /// Closes the ports, and ends the consumer instances.
     pub async fn stop(self) {
         self.ports.close();
+        drop(self.postgres);
         self.service.audit.close().await;
         self.service.host.within(STOP_TIME_MAX, self.service.instances.close()).await;
     }

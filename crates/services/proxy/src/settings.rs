@@ -4,6 +4,7 @@
 use ottla_client::config::{self, consumer, producer};
 use ottla_host::CollectTree;
 use ottla_host::setting::{Kind, Setting, Settings, Valid};
+use ottla_net::http::Origin;
 use ottla_web::ALLOWED_HOSTS;
 use ottla_web::confluent::{Listener, MISSING_PROTECTIONS, check_client_certificates, check_protections};
 use ottla_web::login::{LoginOptions, is_free_setting};
@@ -11,6 +12,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 type Texts = BTreeMap<String, String>;
+
+/// The setting with the address for the clients of PostgreSQL. It has the same name in a broker's file.
+pub const POSTGRES_LISTENER: &str = "ottla.postgresql.listener";
 
 /// Prefixes of the settings of Kafka clients.
 const CLIENTS: [&str; 4] = ["client.", "producer.", "consumer.", "admin."];
@@ -47,6 +51,8 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     pub(crate) connections_max: usize = Setting::new("ottla.connections.max", Kind::Int, "1000").valid(Valid::AtLeast(1)).doc("Maximum number of connections of a listener."),
     pub(crate) serves_anonymous: bool = Setting::new("ottla.anonymous.enable", Kind::Boolean, "false")
         .doc("Whether addresses beyond loopback need no login, unless the brokers, editors or an identity provider demand one."),
+    postgres: String = Setting::new(POSTGRES_LISTENER, Kind::String, "")
+        .doc("`HOST:PORT` for the clients of PostgreSQL. It has the same name in a broker's file, where it needs no listener for HTTP."),
     pub(crate) worker_urls: Vec<String> = Setting::new("ottla.connect.url", Kind::List, "")
         .doc("Connect workers that run views and stored tables. Without them, a `SELECT` by key scans a partition. Inside a broker, it defaults to the broker's worker. `ottla.connect.ssl.*` are the `ssl.*` settings for them."),
     pub(crate) has_audit_topic: bool = ottla_web::audit::AUDIT_TOPIC,
@@ -81,6 +87,7 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
 pub struct RestConfig {
     pub(crate) options: Options,
     pub(crate) listeners: Vec<Listener>,
+    pub(crate) postgres: Option<Origin>,
     /// Settings of the connections to brokers.
     pub(crate) client: Texts,
     pub(crate) producer: Texts,
@@ -100,7 +107,11 @@ impl RestConfig {
         let options = Options::read(given).map_err(|fault| fault.0)?;
         let default = [format!("http://localhost:{}", options.port)];
         let urls = if options.listeners.is_empty() { &default[..] } else { &options.listeners };
+        let postgres = Some(options.postgres.trim()).filter(|address| !address.is_empty()).map(|address| {
+            Origin::parse(&format!("http://{address}")).ok_or(format!("{POSTGRES_LISTENER}={address} is no HOST:PORT"))
+        });
         let config = RestConfig {
+            postgres: postgres.transpose()?,
             listeners: urls.iter().map(|url| Listener::parse(url, &options.protocols)).collect::<Result<_, _>>()?,
             client: client(given)?,
             producer: of_client(given, "producer.", producer::ROWS)?,

@@ -1,6 +1,6 @@
 //! The memory and the time of one bare `SELECT`. Every operator and every expression charges what it produces.
 
-use crate::error::{Checked, SqlError};
+use crate::error::{Checked, ErrorClass, SqlError};
 use crate::settings::MEMORY;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicUsize;
@@ -100,7 +100,7 @@ impl QueryBudget {
             self.exceeded.get_or_init(|| SqlError::new(format!(
                 "the query needs more than {} bytes of memory ({}); narrow it, or store it with CREATE … AS, which keeps its state on disk",
                 self.limits.query_bytes, MEMORY.name
-            )));
+            )).of_class(ErrorClass::OutOfMemory));
         } else if needed > self.share.load(Relaxed) + SHARE_BYTES {
             self.grow_share(needed / SHARE_BYTES * SHARE_BYTES - self.share.load(Relaxed));
         }
@@ -114,7 +114,7 @@ impl QueryBudget {
     pub(crate) fn check_stop(&self) -> Checked<()> {
         self.work.store(0, Relaxed);
         if let Some(why) = self.stop.as_ref().and_then(|stop| stop()) {
-            self.exceeded.get_or_init(|| SqlError::new(why));
+            self.exceeded.get_or_init(|| SqlError::new(why).of_class(ErrorClass::Stopped));
         }
         self.exceeded.get().map_or(Ok(()), |error| Err(error.clone()))
     }
@@ -127,7 +127,7 @@ impl QueryBudget {
         } else {
             self.exceeded.get_or_init(|| SqlError::new(format!(
                 "the queries of this server need more than {limit} bytes of memory together; try again later, or narrow this one"
-            )));
+            )).of_class(ErrorClass::OutOfMemory));
         }
     }
 }

@@ -30,6 +30,22 @@ pub struct SqlError {
     message: String,
     span: Option<Span>,
     pub(crate) unknown_name: Option<UnknownName>,
+    class: ErrorClass,
+}
+
+/// The kinds of errors between which a program can choose.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum ErrorClass {
+    Other,
+    Syntax,
+    Unsupported,
+    UnknownFunction,
+    UnknownRelation,
+    Denied,
+    BadValue,
+    DivisionByZero,
+    OutOfMemory,
+    Stopped,
 }
 
 /// A column or a source that an expression names, and that its query lacks.
@@ -48,19 +64,51 @@ impl Span {
     }
 
     pub(crate) fn error(self, message: impl Display) -> SqlError {
-        SqlError { message: message.to_string(), span: Some(self), unknown_name: None }
+        SqlError { message: message.to_string(), span: Some(self), unknown_name: None, class: ErrorClass::Other }
     }
 
     /// Returns the error for a part of SQL that this dialect lacks.
     pub(crate) fn unsupported(self, feature: impl Display) -> SqlError {
-        self.error(format!("{feature} is not supported"))
+        self.error(format!("{feature} is not supported")).of_class(ErrorClass::Unsupported)
     }
 }
 
 impl SqlError {
     /// Returns an error that belongs to no place in the statement.
     pub fn new(message: impl Display) -> SqlError {
-        SqlError { message: message.to_string(), span: None, unknown_name: None }
+        SqlError { message: message.to_string(), span: None, unknown_name: None, class: ErrorClass::Other }
+    }
+
+    /// Gives the error a class if it has none.
+    pub(crate) fn of_class(self, class: ErrorClass) -> SqlError {
+        if self.class == ErrorClass::Other { SqlError { class, ..self } } else { self }
+    }
+
+    pub(crate) fn is_of(&self, class: ErrorClass) -> bool {
+        self.class == class
+    }
+
+    /// Returns the code that PostgreSQL has for such an error.
+    pub fn sqlstate(&self) -> &'static str {
+        match self.class {
+            ErrorClass::Other if self.is_unknown_name() => "42703",
+            ErrorClass::Other if self.span.is_some() => "42000",
+            ErrorClass::Other => "58000",
+            ErrorClass::Syntax => "42601",
+            ErrorClass::Unsupported => "0A000",
+            ErrorClass::UnknownFunction => "42883",
+            ErrorClass::UnknownRelation => "42P01",
+            ErrorClass::Denied => "42501",
+            ErrorClass::BadValue => "22000",
+            ErrorClass::DivisionByZero => "22012",
+            ErrorClass::OutOfMemory => "53200",
+            ErrorClass::Stopped => "57014",
+        }
+    }
+
+    /// Returns the first byte of its place in the script.
+    pub fn position(&self) -> Option<usize> {
+        self.span.map(|span| span.start)
     }
 
     /// Returns the error for a feature of databases in a query that the operators of a stream compute.

@@ -35,11 +35,15 @@ pub use functions::{SUBJECTS, SqlFunction};
 pub use ottla_connector::Value;
 pub use session::{
     CATALOG_TOPIC, ConnectApi, GateError, QueryDeadline, QueryGate, QueryStatus, QueryTimeout, SessionCache,
-    SqlEndpoints, SqlSession, TopicProtection,
+    SqlEndpoints, SqlSession, StatementShape, TopicProtection,
 };
 pub use settings::SETTINGS;
 pub use stored::{CONNECTOR_CLASS, connector, is_connector_of};
-pub use syntax::{Statement, is_complete, parse, parse_with};
+pub use syntax::{
+    PgCommand, PgContext, PgParameter, PgScriptPart, Statement, default_variables, is_complete, parse, parse_postgres,
+    parse_with, split_postgres,
+};
 pub use testing::{TestOutcome, TestRunner};
 pub use topology::ColumnMasks;
 pub use types::SqlType;
+pub use types::postgres::PgType;

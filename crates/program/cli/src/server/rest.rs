@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use ottla_broker::Broker;
 use ottla_host::{Host, Tasks};
 use ottla_metadata::settings::BrokerConfig;
-use ottla_proxy::{RestConfig, RestProxy};
+use ottla_proxy::{POSTGRES_LISTENER, PostgresListener, RestConfig, RestProxy};
 use ottla_web::login::StoredUsers;
 use std::time::Duration;
 
@@ -41,12 +41,42 @@ impl Service for RestProxy {
     }
 
     fn announce(&self, _: Duration) {
+        self.postgres_url().iter().for_each(|url| tracing::info!("PostgreSQL's clients connect to {url}"));
         tracing::info!("REST proxy ready on {}", self.url());
     }
 
     async fn stop(self) {
         RestProxy::stop(self).await;
     }
+}
+
+impl Service for PostgresListener {
+    const TITLE: &str = "listener for PostgreSQL's clients";
+    type Config = RestConfig;
+    type Error = String;
+
+    fn parse(settings: &Settings) -> Result<RestConfig, String> {
+        RestConfig::parse(settings)
+    }
+
+    fn warnings(config: &RestConfig) -> Vec<String> {
+        config.warnings()
+    }
+
+    async fn start(
+        waiting: &dyn Tasks,
+        host: Host,
+        config: &RestConfig,
+        users: Option<StoredUsers>,
+    ) -> Result<PostgresListener, String> {
+        PostgresListener::start(waiting, &host, config, users).await
+    }
+
+    fn announce(&self, _: Duration) {
+        tracing::info!("PostgreSQL's clients connect to {}", self.url());
+    }
+
+    async fn stop(self) {}
 }
 
 /// Serves until SIGTERM or Ctrl-C.
@@ -57,16 +87,31 @@ pub(crate) fn run(arguments: &ServiceArguments) -> Result<(), Failure> {
 /// Takes the proxy's settings out of those of a broker. Returns None if they turn it off.
 pub(super) fn take(all: &mut Settings, registry: Option<&Embedded>) -> Result<Option<Embedded>, Failure> {
     let is_off = all.get(EMBEDDED_LISTENERS).is_some_and(|listeners| listeners.trim().is_empty());
-    let source = (!is_off).then(|| configuration::resolved(all)).transpose()?;
+    let embedded = (!is_off).then(|| embedded(all, registry)).transpose();
     all.retain(|name, _| !name.starts_with(PREFIX));
-    let Some(source) = source else { return Ok(None) };
+    embedded
+}
+
+/// Takes the setting of the listener for PostgreSQL's clients, which shares the other ones with the proxy. Returns None if it is empty.
+pub(super) fn take_postgres(all: &mut Settings, registry: Option<&Embedded>) -> Result<Option<Embedded>, Failure> {
+    let address = all.remove(POSTGRES_LISTENER);
+    if address.as_ref().is_some_and(|address| address.trim().is_empty()) {
+        return Ok(None);
+    }
+    let mut embedded = embedded(all, registry)?;
+    embedded.settings.extend(address.map(|address| (POSTGRES_LISTENER.to_owned(), address)));
+    Ok(Some(embedded))
+}
+
+fn embedded(all: &Settings, registry: Option<&Embedded>) -> Result<Embedded, Failure> {
+    let source = configuration::resolved(all)?;
     let mut settings = logins::shared(&source.values);
     for (name, value) in &source.values {
         let shared = (name == "ottla.console.editors").then_some(name.as_str());
         settings.extend(name.strip_prefix(PREFIX).or(shared).map(|name| (name.to_owned(), value.clone())));
     }
     registry::introduce(registry, "schema.registry.", &mut settings);
-    Ok(Some(Embedded { source, settings }))
+    Ok(Embedded { source, settings })
 }
 
 pub(super) fn warnings(proxy: &Embedded) -> Result<Vec<String>, Failure> {

@@ -3,6 +3,7 @@
 use super::lines::{LineFormat, ResultLines, ResultPiece};
 use crate::error::{NO_LOGIN, RestError, TOO_MANY, UNAVAILABLE};
 use crate::request::{Answer, Call, Outcome};
+use crate::state::WorkerLogin;
 use ottla_host::Host;
 use ottla_net::http::{Sink, StatusCode, disconnected, response, streamed};
 use ottla_sql::{GateError, QueryTimeout, SqlSession, Statement, Value, parse_with};
@@ -61,7 +62,7 @@ fn start(
     format: LineFormat,
     query: impl FnOnce(SqlSession, &mut ResultLines) -> Result<(), RestError> + Send + 'static,
 ) -> Result<mpsc::Receiver<ResultPiece>, RestError> {
-    let session = call.service.sql_session(&call.user);
+    let session = call.service.sql_session(&call.user, WorkerLogin::Anonymous);
     let service = call.service.clone();
     let (sender, pieces) = mpsc::channel(1);
     let running = async move {

@@ -15,19 +15,21 @@ pub(crate) use memory::{Memory, Room, UNIT_BYTES};
 pub(crate) use ottla_schema::client::Naming;
 pub(crate) use producers::{Outgoing, OutgoingHeaders, Sender};
 pub(crate) use schemas::Writer;
+pub(crate) use sessions::WorkerLogin;
 pub use workers::WorkerPresence;
 
 use super::error::RestError;
 use super::settings::RestConfig;
 use instances::Instances;
 use ottla_host::{Host, Monotonic};
+use ottla_net::http::Origin;
 use ottla_net::http::header::HeaderValue;
 use ottla_schema::client::{RegistryClient, SchemaCache};
 use ottla_search::Searches;
 use ottla_search::display::Masks;
 use ottla_sql::QueryGate;
 use ottla_web::audit::Audit;
-use ottla_web::login::{LoginRequirement, Logins, StoredUsers, User};
+use ottla_web::login::{LoginError, LoginRequirement, Logins, StoredUsers, User};
 use ottla_web::{Parsers, has_authorizer};
 use parking_lot::Mutex;
 use producers::Producers;
@@ -106,11 +108,19 @@ impl Service {
         peer: IpAddr,
     ) -> Result<Arc<User>, RestError> {
         Ok(match requirement {
-            LoginRequirement::Nothing => {
-                self.anonymous.get_or_try_init(|| Box::pin(self.logins.anonymous())).await?.clone()
-            }
+            LoginRequirement::Nothing => self.anonymous_user().await?,
             LoginRequirement::Login => Box::pin(self.logins.of_header(authorization, peer)).await?,
         })
+    }
+
+    pub(crate) async fn anonymous_user(&self) -> Result<Arc<User>, LoginError> {
+        self.anonymous.get_or_try_init(|| Box::pin(self.logins.anonymous())).await.cloned()
+    }
+
+    /// Returns what a listener demands of its clients.
+    pub(crate) fn requirement(&self, listener: &Origin) -> Result<LoginRequirement, String> {
+        let is_open = self.config.options.serves_anonymous && self.logins.is_unrestricted();
+        if is_open { Ok(LoginRequirement::Nothing) } else { self.logins.requirement(listener) }
     }
 
     /// Returns whether ACLs hold in the cluster.

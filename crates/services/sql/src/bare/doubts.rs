@@ -189,7 +189,7 @@ impl RecordDoubts {
 
     /// Shows the warnings that are new.
     pub(crate) fn report(&mut self, out: &mut dyn ResultSink) {
-        self.warnings[self.reported..].iter().for_each(|warning| out.warn(warning));
+        self.warnings[self.reported..].iter().for_each(|warning| out.warn_of_flaw(warning));
         self.reported = self.warnings.len();
     }
 

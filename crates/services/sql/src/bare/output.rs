@@ -36,6 +36,11 @@ pub trait ResultSink {
 
     /// Takes a sentence about something that the result lacks.
     fn warn(&mut self, sentence: &str);
+
+    /// Like [`ResultSink::warn`], if the result is known to be wrong or incomplete.
+    fn warn_of_flaw(&mut self, sentence: &str) {
+        self.warn(sentence);
+    }
 }
 
 /// Which cells of CSV get an apostrophe if a spreadsheet would run or convert them.

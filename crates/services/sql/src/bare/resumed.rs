@@ -67,7 +67,7 @@ impl ResultSink for ResumedResult<'_> {
             return self.out.columns(columns, may_delete);
         };
         for (old, ResultColumn { name, of }) in announced.iter().zip(&columns).filter(|(old, new)| old != new) {
-            self.out.warn(&format!("The column {name} began as {}, but a later record makes it {of}.", old.of));
+            self.out.warn_of_flaw(&format!("The column {name} began as {}, but a later record makes it {of}.", old.of));
         }
     }
 
@@ -106,6 +106,12 @@ impl ResultSink for ResumedResult<'_> {
         // A run that has changed the rows ends early, and only its error matters.
         if self.shown.is_none_or(|(rows, _)| self.rows < rows) {
             self.out.warn(sentence);
+        }
+    }
+
+    fn warn_of_flaw(&mut self, sentence: &str) {
+        if self.shown.is_none_or(|(rows, _)| self.rows < rows) {
+            self.out.warn_of_flaw(sentence);
         }
     }
 }

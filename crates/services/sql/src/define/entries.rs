@@ -6,10 +6,10 @@
 //! [`EndedQueries`] has the records `delay TOPIC`.
 
 use crate::catalog::{Relation, declared};
-use crate::error::{Checked, SqlError, suggestion};
+use crate::error::{Checked, ErrorClass, SqlError, suggestion};
 use crate::settings::QuerySettings;
 use crate::stored::{EndedQueries, QueryChains, StoredQuery};
-use crate::syntax::tree::{CreateRelation, Identifier, IfExists, StatementTree};
+use crate::syntax::tree::{CreateRelation, Dialect, Identifier, IfExists, StatementTree};
 use crate::syntax::{parse, quoted_name};
 use crate::types::{NamedTypes, SqlType};
 use serde_json::{Value as Json, json};
@@ -72,6 +72,11 @@ impl CatalogEntry {
         Ok(entry)
     }
 
+    /// Returns its statement, behind the one that selects its dialect.
+    pub(crate) fn script(&self) -> String {
+        self.query.as_ref().map_or(Dialect::Ottla, |query| query.select.dialect).script(&self.statement)
+    }
+
     /// Returns whether the entry was made by this statement, apart from spaces, comments, `OR REPLACE` and `IF NOT EXISTS`.
     pub(crate) fn is_made_by(&self, tree: &StatementTree) -> bool {
         let plain = |tree: &StatementTree| match tree {
@@ -80,7 +85,7 @@ impl CatalogEntry {
             }
             other => other.clone(),
         };
-        parse(&self.statement).is_ok_and(|own| own.first().is_some_and(|own| plain(&own.tree) == plain(tree)))
+        parse(&self.script()).is_ok_and(|own| own.first().is_some_and(|own| plain(&own.tree) == plain(tree)))
     }
 }
 
@@ -141,6 +146,6 @@ impl SqlCatalog {
 
     pub(crate) fn unknown(&self, name: &Identifier) -> SqlError {
         let hint = suggestion(&name.typed, self.relations().map(|relation| relation.name.as_str()));
-        name.span.error(format!("there is no stream, table or view {name}{hint}"))
+        name.span.error(format!("there is no stream, table or view {name}{hint}")).of_class(ErrorClass::UnknownRelation)
     }
 }

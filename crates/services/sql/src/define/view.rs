@@ -52,7 +52,8 @@ impl Definer<'_> {
         options.refuse_others(&["ACCEPT_LOSS"], "REFRESH")?;
         let old = self.catalog.find(name)?.ok_or_else(|| self.catalog.unknown(name))?;
         let no_view = || name.span.error(format!("{name} is no materialized view, or was terminated"));
-        let statements = parse(&old.statement)?;
+        let script = old.script();
+        let statements = parse(&script)?;
         let Some(statement @ Statement { tree: StatementTree::Create(create), .. }) = statements.first() else {
             return Err(no_view());
         };

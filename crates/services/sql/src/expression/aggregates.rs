@@ -15,6 +15,10 @@ const VALUES_MIN: [(&str, i32); 3] = [("SUM", 1), ("AVG", 1), ("STDDEV_SAMPLE", 
 /// The aggregates for which a null is a value, so that `FILTER` cannot leave a row out by making its argument null.
 const WITH_NULLS: [&str; 3] = ["COLLECT_LIST", "COLLECT_SET", "ARRAY_AGG"];
 
+fn takes_rows(function: &SqlFunction) -> bool {
+    matches!(function.body, FunctionBody::Aggregate(_) | FunctionBody::OfRowsInOrder(_))
+}
+
 impl Binder<'_> {
     /// `MIN`, `MAX`, `MIN_BY` and `MAX_BY` of texts that may be times choose by the time, and `COUNT_DISTINCT` counts times.
     pub(super) fn applied_aggregate(
@@ -23,6 +27,7 @@ impl Binder<'_> {
         mut arguments: Vec<Expression>,
         span: Span,
     ) -> Checked<Expression> {
+        self.postgres_aggregated(function, &mut arguments)?;
         if let ("MIN_BY" | "MAX_BY", [_, key]) | ("COUNT_DISTINCT", [key]) = (function.name, &mut arguments[..]) {
             *key = key.clone().sortable(self.rules.times);
         }
@@ -144,7 +149,8 @@ impl Binder<'_> {
             keys.push(key.sortable(self.rules.times));
         }
         bound.replace(&mut |part| {
-            let operator = Operator::Over(part.site()?.clone(), clause.clone().into());
+            let operator =
+                Operator::Over(part.site().filter(|site| takes_rows(site.function))?.clone(), clause.clone().into());
             Some(Expression {
                 operator,
                 operands: [&keys[..], &part.operands].concat(),

@@ -4,7 +4,7 @@ use super::coercions::{comparable, compared, listed, ordered, text_literal, unif
 use super::cut_times::{cut_alike, read_finer_literals};
 use super::{ColumnScope, Expression, NameUses, Operator, ScopeColumn, SubqueryPlanner};
 use crate::error::{Checked, Span, suggestion};
-use crate::syntax::tree::{Arithmetic, Comparison, Identifier, NamedWindow, Term, TermForm};
+use crate::syntax::tree::{Arithmetic, Comparison, Dialect, Identifier, NamedWindow, Term, TermForm};
 use crate::types::{
     NamedTypes, SqlType, TimeRules, arithmetic_type, can_cast, cast_target, first_repeated, names_json,
     refuse_json_parts,
@@ -25,6 +25,7 @@ pub(crate) struct BindingRules<'a> {
     /// Whether texts that may be JSON or strings pass, so that a query of an earlier version goes on.
     pub(crate) admits_mixed_json: bool,
     pub(crate) times: TimeRules,
+    pub(crate) dialect: Dialect,
     /// What `NOW()` is in a `SELECT` that ends, or in a view. In other queries, each call reads the clock.
     pub(crate) now: Option<&'a Operator>,
     /// Present if the operators of a `SELECT` that ends compute the term.
@@ -83,6 +84,7 @@ impl<'a> Binder<'a> {
             refuse_json_parts(syntax, self.types)?;
         }
         let mut bound = match &term.form {
+            _ if let Some(bound) = self.postgres_term(term)? => bound,
             TermForm::Literal(value) => constant(value.clone(), term.span),
             TermForm::Column(name) => {
                 self.named(name).or_else(|unknown| self.present_time(name).unwrap_or(Err(unknown)))?
@@ -109,6 +111,7 @@ impl<'a> Binder<'a> {
             TermForm::Lambda(_) => return Err(term.span.error("only TRANSFORM, FILTER and REDUCE take a lambda")),
             _ => {
                 let mut operands = term.operands.iter().map(|it| self.bind(it)).collect::<Checked<Vec<_>>>()?;
+                self.postgres_operands(term, &mut operands)?;
                 let (operator, of) = self.operator(term, &mut operands)?;
                 self.with_rules(Expression { operator, operands, of, span: term.span })
             }
@@ -116,6 +119,7 @@ impl<'a> Binder<'a> {
         if bound.of.is_too_large() {
             return Err(term.span.error("the type of this expression has too many levels or parts"));
         }
+        self.note_parameters(term, &bound);
         self.note_term(term, &bound);
         if self.rules.reads_only_ms() {
             bound.cut_to_ms();

@@ -85,6 +85,9 @@ impl Binder<'_> {
             term.operands.iter().zip(&mut operands).try_for_each(|(term, operand)| as_timestamp(term, operand))?;
         }
         let result = calculated(operator, operands, term.span)?;
+        if self.is_postgres() {
+            return self.postgres_arithmetic(operator, result);
+        }
         if operator == Arithmetic::Divide {
             self.note_division(&result);
         }
@@ -137,7 +140,11 @@ impl Binder<'_> {
         }
         if parts.iter().any(|part| part.of.is_text()) {
             for part in parts.iter_mut().filter(|part| !part.of.is_text()) {
-                *part = part.clone().cast_to(&binder::cast(part, SqlType::String)?);
+                *part = if self.is_postgres() {
+                    self.postgres_cast(part.clone(), &SqlType::String)?
+                } else {
+                    part.clone().cast_to(&binder::cast(part, SqlType::String)?)
+                };
             }
         }
         if self.are_documents(&parts)? {

@@ -32,6 +32,8 @@ pub(crate) struct NameUses {
     pub(crate) divides_inferred: bool,
     /// The spans of the texts that it reads from fields without a cast. Each has whether its samples were of several kinds.
     pub(crate) texts: BTreeMap<[usize; 2], bool>,
+    /// The types that the statement shows for its parameters, by their numbers.
+    pub(crate) parameters: BTreeMap<usize, SqlType>,
 }
 
 impl NameUses {

@@ -85,6 +85,7 @@ pub(super) fn is_expected(json: &str, of: &SqlType) -> bool {
         (Some(b'n'), _) | (Some(b't' | b'f'), SqlType::Boolean) => true,
         (Some(b'"'), _) => of.is_text(),
         (Some(b'-' | b'0'..=b'9'), SqlType::Double) => json.len() < 16 || json.contains('.'),
+        (Some(b'-' | b'0'..=b'9'), SqlType::Numeric) => true,
         (Some(b'-' | b'0'..=b'9'), SqlType::JsonOrText { .. }) => false,
         (_, SqlType::BigInt | SqlType::InferredInteger) => {
             json.len() < 19 && json.bytes().all(|byte| matches!(byte, b'-' | b'0'..=b'9'))
@@ -148,7 +149,7 @@ fn single(json: &str, to: &SqlType) -> Computed<Option<Value>> {
     let exact = || number.parse::<Decimal>().ok();
     Ok(match (to, &text) {
         _ if to.is_text() => Some(Value::String(text.map_or_else(|| compact(json), Cow::into_owned))),
-        (SqlType::BigInt | SqlType::InferredInteger, None) if let Ok(number) = json.parse() => {
+        (SqlType::BigInt | SqlType::InferredInteger | SqlType::Numeric, None) if let Ok(number) = json.parse() => {
             Some(Value::Int64(number))
         }
         (SqlType::Boolean, _) => number.parse().ok().map(Value::Boolean),

@@ -22,6 +22,7 @@ mod encodings;
 mod json;
 mod numbers;
 mod patterns;
+mod postgres;
 mod ranks;
 mod signature;
 mod statistics;
@@ -48,7 +49,7 @@ use crate::types::Computed;
 use ottla_connector::Value;
 
 /// The tables, each with its heading in the manual.
-pub static SUBJECTS: [(&str, &[SqlFunction]); 13] = [
+pub static SUBJECTS: [(&str, &[SqlFunction]); 14] = [
     ("Aggregates", aggregates::FUNCTIONS),
     ("Statistics and lists of a group", statistics::FUNCTIONS),
     ("Functions with OVER", ranks::FUNCTIONS),
@@ -62,6 +63,7 @@ pub static SUBJECTS: [(&str, &[SqlFunction]); 13] = [
     ("Dates and times", times::FUNCTIONS),
     ("The calendar", calendar::FUNCTIONS),
     ("URLs", urls::FUNCTIONS),
+    ("Parts of the dialect postgresql", postgres::FUNCTIONS),
 ];
 
 /// Functions of other databases, each with what to do instead.

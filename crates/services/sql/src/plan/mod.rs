@@ -18,6 +18,7 @@ mod time_texts;
 pub(crate) use gaps::{GapRule, HistoryGaps};
 pub(crate) use grouping::{Grouping, group_keys};
 pub(crate) use joins::{JoinMethod, JoinSide, KeyPlacement, PlannedJoin};
+pub(crate) use outputs::postgres_name;
 pub(crate) use outputs::{OutputColumn, Projector};
 pub(crate) use planner::{QueryPlan, check_running, check_single_row, plan_by};
 pub(crate) use sources::{PlannedSource, Purpose, SourceField, reachable_columns};

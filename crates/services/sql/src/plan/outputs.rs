@@ -1,8 +1,8 @@
 //! The columns of a result, with the names that ksqlDB gives them.
 
 use crate::error::{Checked, Span};
-use crate::expression::{Binder, ColumnScope, Expression, Operator, ScopeColumn};
-use crate::syntax::tree::{Identifier, SelectItem, Term, TermForm};
+use crate::expression::{Binder, ColumnScope, Expression, Operator, ScopeColumn, column_name};
+use crate::syntax::tree::{Dialect, Identifier, SelectItem, Term, TermForm};
 use crate::types::SqlType;
 use std::collections::BTreeSet;
 
@@ -29,6 +29,11 @@ pub(crate) struct Projector<'a> {
     pub(super) has_star: bool,
 }
 
+/// Returns a declared name as the dialect `postgresql` shows it. A statement has put a name without quotes into capitals.
+pub(crate) fn postgres_name(declared: &str) -> String {
+    if declared.contains(char::is_lowercase) { declared.to_owned() } else { declared.to_ascii_lowercase() }
+}
+
 impl<'a> Projector<'a> {
     pub(crate) fn new(scope: &'a ColumnScope) -> Projector<'a> {
         let taken = scope.columns.iter().map(|column| column.name.clone()).collect();
@@ -39,6 +44,11 @@ impl<'a> Projector<'a> {
         match item {
             SelectItem::All(source, span) => self.add_all(source.as_ref(), *span, binder)?,
             SelectItem::Fields(term) => self.add_fields(&binder.bind(term)?)?,
+            SelectItem::One(term, alias) if binder.rules.dialect == Dialect::Postgres => {
+                let name = alias.as_ref().map_or_else(|| column_name(term), |alias| alias.typed.clone());
+                self.plain_names.push(name.clone());
+                self.outputs.push(OutputColumn { name, value: binder.bind(term)? });
+            }
             SelectItem::One(term, alias) => {
                 let value = binder.bind(term)?;
                 // Nothing stores a bare result, so its names need not be those of ksqlDB.
@@ -67,6 +77,7 @@ impl<'a> Projector<'a> {
 
     fn add_all(&mut self, source: Option<&Identifier>, span: Span, binder: &Binder<'_>) -> Checked<()> {
         let scope = self.scope;
+        let is_postgres = binder.rules.dialect == Dialect::Postgres;
         let has_bounds = binder.rules.is_transient;
         let source = source.map(|name| scope.source(name).ok_or_else(|| scope.unknown_source(name))).transpose()?;
         let is_bound = |column: &ScopeColumn| column.source.is_some() && column.name.starts_with("WINDOW");
@@ -83,9 +94,11 @@ impl<'a> Projector<'a> {
             .iter()
             .filter(|column| (column.is_listed || has_bounds && is_bound(column)) && !is_merged(column));
         for column in columns.filter(|column| source.is_none() || column.source == source) {
-            let name = if scope.sources.len() > 1 { self.qualified(column) } else { column.name.clone() };
+            let is_declared = column.source.is_some_and(|own| scope.declared.contains(&own));
+            let plain = if is_postgres && is_declared { postgres_name(&column.name) } else { column.name.clone() };
+            let name = if scope.sources.len() > 1 && !is_postgres { self.qualified(column) } else { plain.clone() };
             binder.note(|uses| _ = uses.starred.insert(column.name.clone()));
-            self.plain_names.push(column.name.clone());
+            self.plain_names.push(plain);
             self.outputs.push(OutputColumn { name, value: Expression { span, ..column.value.clone() } });
         }
         self.has_star = true;

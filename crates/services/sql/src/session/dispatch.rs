@@ -79,6 +79,11 @@ impl SqlSession {
         self
     }
 
+    /// Does what `SET` does.
+    pub fn set(&mut self, name: &str, value: &str) -> Result<(), SqlError> {
+        self.settings.set(name, Some(value))
+    }
+
     /// Carries a statement out. After an error, nothing of it has been created.
     pub fn execute(&mut self, statement: &Statement<'_>, out: &mut dyn ResultSink) -> Result<(), SqlError> {
         if let StatementTree::Set { name, value } = &statement.tree {
@@ -157,7 +162,11 @@ impl SqlSession {
     }
 
     /// Reads the catalog. A user who may not read it can still select from topics.
-    fn snapshot(&self, statement: &Statement<'_>, out: &mut dyn ResultSink) -> Checked<Arc<CatalogSnapshot>> {
+    pub(super) fn snapshot(
+        &self,
+        statement: &Statement<'_>,
+        out: &mut dyn ResultSink,
+    ) -> Checked<Arc<CatalogSnapshot>> {
         self.topics.is_catalog_hidden.set(false);
         match self.topics.present_catalog() {
             Err(_) if !statement.changes_cluster() && self.is_catalog_denied() => {
@@ -171,7 +180,7 @@ impl SqlSession {
         }
     }
 
-    fn definer<'a>(&'a self, catalog: &'a SqlCatalog) -> Definer<'a> {
+    pub(super) fn definer<'a>(&'a self, catalog: &'a SqlCatalog) -> Definer<'a> {
         Definer {
             catalog,
             settings: &self.settings,

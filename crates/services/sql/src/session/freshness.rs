@@ -75,7 +75,7 @@ impl SqlSession {
                 gaps.extend(status.iter().flat_map(omissions));
                 self.staleness(query, &offsets)
             });
-            gaps.iter().for_each(|gap| out.warn(&format!("The view {} {gap}.", query.target.name)));
+            gaps.iter().for_each(|gap| out.warn_of_flaw(&format!("The view {} {gap}.", query.target.name)));
             let complaint = match staleness {
                 Ok(None) if gaps.is_empty() => {
                     self.topics.note_healthy(&query.name);

@@ -5,7 +5,7 @@ use crate::bare::TopicSurvey;
 use crate::budget::QueryBudget;
 use crate::catalog::{Relation, check_relation};
 use crate::define::{TopicCatalog, TopicShape};
-use crate::error::{Checked, SqlError, UnknownName, suggestion};
+use crate::error::{Checked, ErrorClass, SqlError, UnknownName, suggestion};
 use crate::expression::NameUses;
 use crate::formats::{PartLayout, SchemaHeaders, Widening};
 use crate::plan::Purpose;
@@ -246,7 +246,10 @@ impl TopicCatalog for ClusterTopics {
     fn undeclared(&self, name: &Identifier, purpose: Purpose) -> Checked<Option<Relation>> {
         let Some(topic) = self.named(name)? else {
             let hint = suggestion(&name.typed, self.names()?.iter().map(String::as_str));
-            let unknown = name.span.error(format!("there is no stream, table or topic {name}{hint}"));
+            let unknown = name
+                .span
+                .error(format!("there is no stream, table or topic {name}{hint}"))
+                .of_class(ErrorClass::UnknownRelation);
             return if hint.ends_with('?') { Err(unknown) } else { Ok(None) };
         };
         let StatementSamples { topics, empty, .. } = &mut *self.samples.borrow_mut();

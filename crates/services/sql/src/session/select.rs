@@ -2,6 +2,7 @@
 
 use super::catalog_topic::CATALOG_TOPIC;
 use super::dispatch::SqlSession;
+use super::postgres::PostgresSources;
 use super::records::{ClusterRecords, TableAccess};
 use crate::bare::{ResultSink, list, text};
 use crate::define::{Definer, TopicCatalog};
@@ -10,7 +11,7 @@ use crate::expression::NameUses;
 use crate::finite::{FinitePlanner, FiniteRun};
 use crate::plan::{Grouping, Purpose, QueryPlan};
 use crate::settings::{ERRORS_AS_NULL, TOLERANCE};
-use crate::syntax::tree::Select;
+use crate::syntax::tree::{Dialect, Select};
 use crate::topology::{Execution, Surroundings, bare_topology};
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -22,16 +23,23 @@ impl SqlSession {
     }
 
     /// Returns a planner that can plan the statement.
-    fn finite_planner<'a>(
-        &self,
+    pub(super) fn finite_planner<'a>(
+        &'a self,
         definer: Definer<'a>,
         select: &Select,
         uses: &'a RefCell<NameUses>,
     ) -> Checked<FinitePlanner<'a>> {
         let planned = |definer| {
-            let planner = FinitePlanner::new(definer, self.topics.client.host().clock.wall().0).reporting(uses);
+            let now_ms = self.topics.now_ms();
+            let planner = match select.dialect {
+                Dialect::Ottla => FinitePlanner::new(definer, now_ms),
+                Dialect::Postgres => FinitePlanner::new(PostgresSources { definer, topics: &self.topics }, now_ms),
+            };
+            let planner = planner.reporting(uses);
             let statement = planner.statement(select)?;
             statement.histories().into_iter().try_for_each(|topic| self.refuse_hidden_table(topic))?;
+            let mut histories = statement.histories().into_iter().filter(|_| select.dialect == Dialect::Postgres);
+            histories.try_for_each(|topic| self.topics.refuse_possible_view(topic))?;
             Ok(planner)
         };
         self.topics.with_searches(uses, || definer.or_narrow(planned))

@@ -1,7 +1,7 @@
 //! The topics of a cluster as a session uses them: their offsets, their rights, their creation and their deletion.
 
 use crate::define::TopicShape;
-use crate::error::{Checked, SqlError};
+use crate::error::{Checked, ErrorClass, SqlError};
 use crate::formats::SchemaStore;
 use crate::syntax::tree::Identifier;
 use ottla_client::admin::{Authorized, Operation, TopicDescription, Topics};
@@ -36,7 +36,8 @@ pub(super) struct ClusterTopics {
 
 impl From<RequestError> for SqlError {
     fn from(error: RequestError) -> SqlError {
-        SqlError::new(error)
+        let is_denied = error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+        SqlError::new(error).of_class(if is_denied { ErrorClass::Denied } else { ErrorClass::Other })
     }
 }
 
@@ -164,7 +165,8 @@ impl ClusterTopics {
         if self.ask_about(topic, || self.client.admin().describe(Authorized::topic(topic)).wait())?.allows(operation) {
             return Ok(());
         }
-        Err(SqlError::new(format!("this login lacks the right {operation:?} on the topic {topic}")))
+        Err(SqlError::new(format!("this login lacks the right {operation:?} on the topic {topic}"))
+            .of_class(ErrorClass::Denied))
     }
 }
 

@@ -85,7 +85,7 @@ impl StoredQuery {
         statements.extend(types.map(|(name, of)| format!("CREATE TYPE {} AS {of}", quoted_name(name))));
         let sources = self.sources.iter().filter(|_| self.view.is_none());
         statements.extend(sources.chain([&self.target]).map(Relation::definition));
-        statements.push(self.text.clone());
+        statements.push(self.select.dialect.script(&self.text));
         // Connect would replace `${…}` in a literal by the value of a config provider.
         let text = |json: serde_json::Value| json.to_string().replace('$', "\\u0024");
         let statements = text(statements.into());

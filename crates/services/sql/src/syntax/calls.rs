@@ -41,7 +41,11 @@ impl SqlParser<'_> {
                 let field = if let TokenKind::Text(_) = self.peek(0) { self.text()? } else { self.identifier()?.typed };
                 let field = self.made(TermForm::Literal(Value::String(field)), Vec::new(), name.span)?;
                 self.require("FROM")?;
-                call("DATE_PART", vec![field, self.term()?])
+                call(if self.postgres.is_some() { "EXTRACT" } else { "DATE_PART" }, vec![field, self.term()?])
+            }
+            "CURRENT_SETTING" if self.postgres.is_some() => {
+                let variable = self.text()?;
+                self.variable_call(name.clone(), &variable).map(Some)
             }
             "POSITION" => {
                 let wanted = self.nested(Self::concatenation)?;

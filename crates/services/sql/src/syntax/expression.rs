@@ -273,7 +273,9 @@ impl<'a> SqlParser<'a> {
             self.require(")")?;
             return if values.len() == 1 { Ok(values.remove(0)) } else { self.made(TermForm::Row, values, start) };
         }
-        if self.sees("$") {
+        if let Some(term) = self.postgres_primary()? {
+            return Ok(term);
+        } else if self.sees("$") {
             return self.parameter_term();
         }
         let (form, operands) = self.literal()?.map_or_else(|| self.compound(), |it| Ok((it, Vec::new())))?;
@@ -298,7 +300,10 @@ impl<'a> SqlParser<'a> {
     }
 
     fn number(&mut self, text: &str, start: Span) -> Checked<Term> {
-        let value = if text.contains(['e', 'E']) {
+        let value = if text.contains(['e', 'E']) && self.postgres.is_some() {
+            let exact = text.parse::<Decimal>().ok().filter(|it| it.scale().unsigned_abs() as usize <= DIGITS_MAX);
+            exact.and_then(|it| it.with_scale(it.scale().max(0))).map(Value::from)
+        } else if text.contains(['e', 'E']) {
             text.parse().ok().filter(|number: &f64| number.is_finite()).map(Value::Float64)
         } else {
             let whole = text.parse().map(Value::Int32).or_else(|_| text.parse().map(Value::Int64)).ok();

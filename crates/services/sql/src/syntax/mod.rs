@@ -5,6 +5,7 @@ mod expression;
 mod intervals;
 mod joined_tables;
 mod parser;
+mod postgres;
 mod query;
 mod rows;
 mod sources;
@@ -12,7 +13,9 @@ mod statement;
 mod tokens;
 pub(crate) mod tree;
 
-pub use statement::{Statement, parse, parse_with};
+pub use postgres::{PgCommand, PgContext, PgParameter, PgScriptPart, default_variables, split_postgres};
+pub(crate) use postgres::{named_call, parameter_number};
+pub use statement::{Statement, parse, parse_postgres, parse_with};
 pub use tokens::is_complete;
 pub(crate) use tokens::{quoted_name, quoted_text};
 

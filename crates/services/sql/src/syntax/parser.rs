@@ -1,5 +1,6 @@
 //! The position in the tokens of a statement, and the parts that all statements share.
 
+use super::postgres::{PgContext, folded_name};
 use super::tokens::{SqlToken, TokenKind};
 use super::tree::{Identifier, TypeSyntax};
 use crate::error::{Checked, Span, SqlError};
@@ -57,12 +58,14 @@ pub(super) struct SqlParser<'a> {
     depth: usize,
     /// The values of `$1`, `$2` and so on.
     pub(super) parameters: &'a [Value],
+    /// Present in the dialect `postgresql`.
+    pub(super) postgres: Option<&'a PgContext>,
 }
 
 impl<'a> SqlParser<'a> {
     pub(super) fn new(script: &'a str, tokens: Vec<SqlToken<'a>>, parameters: &'a [Value]) -> SqlParser<'a> {
         assert!(tokens.last().is_some_and(|last| last.kind == TokenKind::End), "the tokens end with End");
-        SqlParser { script, tokens, at: 0, depth: 0, parameters }
+        SqlParser { script, tokens, at: 0, depth: 0, parameters, postgres: None }
     }
 
     pub(super) fn peek(&self, ahead: usize) -> &TokenKind<'a> {
@@ -90,6 +93,11 @@ impl<'a> SqlParser<'a> {
             TokenKind::Symbol(symbol) => *symbol == wanted,
             TokenKind::QuotedName(_) | TokenKind::Text(_) | TokenKind::Number(_) | TokenKind::End => false,
         })
+    }
+
+    /// Returns whether the last token that was taken is this word.
+    pub(super) fn follows(&self, wanted: &str) -> bool {
+        matches!(self.tokens[self.at.saturating_sub(1)].kind, TokenKind::Word(word) if word.eq_ignore_ascii_case(wanted))
     }
 
     /// Takes the words if they come next.
@@ -158,7 +166,7 @@ impl<'a> SqlParser<'a> {
         };
         let span = self.span();
         self.advance();
-        Ok(Identifier { typed, is_quoted, span })
+        Ok(self.in_dialect(Identifier { typed, is_quoted, span }))
     }
 
     /// Parses `AS name`, or a name alone.
@@ -185,7 +193,11 @@ impl<'a> SqlParser<'a> {
             self.advance();
         }
         let span = self.since(start);
-        Ok(Identifier { typed: self.script[span.start..span.end].to_owned(), is_quoted: false, span })
+        Ok(self.in_dialect(Identifier { typed: self.script[span.start..span.end].to_owned(), is_quoted: false, span }))
+    }
+
+    fn in_dialect(&self, name: Identifier) -> Identifier {
+        if self.postgres.is_some() { folded_name(name) } else { name }
     }
 
     pub(super) fn text(&mut self) -> Checked<String> {
@@ -226,10 +238,14 @@ impl<'a> SqlParser<'a> {
             } else if parser.takes("STRUCT <") {
                 return parser.list_until(">", |it| Ok((it.identifier()?, it.type_syntax()?))).map(TypeSyntax::Struct);
             } else {
-                return parser.named_type();
+                return parser.named_type().map(|of| parser.with_brackets(of));
             };
             parser.require(">").map(|()| of)
         })
+    }
+
+    fn with_brackets(&mut self, of: TypeSyntax) -> TypeSyntax {
+        if self.postgres.is_some() && self.takes("[ ]") { TypeSyntax::Array(of.into()) } else { of }
     }
 
     fn named_type(&mut self) -> Checked<TypeSyntax> {
@@ -237,7 +253,11 @@ impl<'a> SqlParser<'a> {
         if name.name() == "TIMESTAMP" && self.takes("WITH TIME ZONE") {
             "TIMESTAMPTZ".clone_into(&mut name.typed);
         }
-        _ = name.name() == "DOUBLE" && self.takes("PRECISION")
+        if self.postgres.is_some() && name.name() == "CHARACTER" && self.takes("VARYING") {
+            "varchar".clone_into(&mut name.typed);
+        }
+        _ = self.postgres.is_some() && name.name() == "TIME" && self.takes("WITHOUT TIME ZONE")
+            || name.name() == "DOUBLE" && self.takes("PRECISION")
             || name.name() == "TIMESTAMP" && self.takes("WITHOUT TIME ZONE");
         let has_numbers = !self.takes("( STRING )") && self.takes("(");
         let numbers = if has_numbers { self.list_until(")", Self::whole_number)? } else { Vec::new() };

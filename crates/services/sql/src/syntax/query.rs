@@ -38,7 +38,7 @@ impl SqlParser<'_> {
         }
         select.emit = self.choice(&[("EMIT CHANGES", Emit::Changes), ("EMIT FINAL", Emit::Final)]);
         self.limits(&mut select)?;
-        Ok(Select { span: self.since(start), ..select })
+        self.with_dialect(Select { span: self.since(start), ..select })
     }
 
     /// Parses a query and the parenthesis that closes it. A query takes the stack of three levels.
@@ -101,8 +101,10 @@ impl SqlParser<'_> {
             return Err(self.expected("a comma or FROM"));
         }
         select.window = (self.sees("WINDOW") && !self.sees_named_windows()).then(|| self.window()).transpose()?;
+        self.refuse_in_postgres(select.window.is_some() || self.sees("EMIT"), "a WINDOW of ksqlDB, or EMIT,")?;
         select.filter = self.takes("WHERE").then(|| self.term()).transpose()?;
         self.group_by(&mut select)?;
+        self.refuse_in_postgres(self.sees("PARTITION BY"), "PARTITION BY")?;
         select.partition_by = self.keys("PARTITION BY")?;
         select.having = self.takes("HAVING").then(|| self.term()).transpose()?;
         select.named_windows = self.named_windows()?;
@@ -159,7 +161,7 @@ impl SqlParser<'_> {
 
     fn row_count(&mut self) -> Checked<u64> {
         let start = self.span();
-        let count = match self.parameter()? {
+        let count = match self.row_count_parameter()? {
             Some(value) => value.as_i64().and_then(|count| count.try_into().ok()),
             None => Some(self.whole_number()?.into()),
         };

@@ -60,6 +60,10 @@ impl SqlParser<'_> {
         let term = match own.as_str() {
             "UNNEST" if arguments.len() == 1 => arguments.remove(0),
             "GENERATE_SERIES" => self.made(call_of("SERIES", start), arguments, start)?,
+            // In PostgreSQL, a function that returns one value is a source with one row.
+            _ if self.postgres.is_some() && !own.starts_with("JSON") => {
+                self.made(TermForm::Array, vec![self.made(TermForm::Call(function), arguments, start)?], start)?
+            }
             _ => self.made(TermForm::Call(function), arguments, start)?,
         };
         let mut source = SourceName::unnamed(SourceRows::Unnest(term, Vec::new()), start);
@@ -101,6 +105,7 @@ impl SqlParser<'_> {
 
     fn join(&mut self, kind: JoinKind) -> Checked<JoinClause> {
         let mut join = JoinClause { kind, ..self.cross_join()? };
+        self.refuse_in_postgres(self.sees("WITHIN"), "WITHIN")?;
         join.within = self.takes("WITHIN").then(|| self.join_window()).transpose()?;
         if self.takes("USING (") {
             join.using = self.list(Self::identifier)?;

@@ -2,19 +2,20 @@
 
 use super::joined_tables::mark_joined_tables;
 use super::parser::SqlParser;
+use super::postgres::{PgContext, without_schemas};
 use super::tokens::{SqlToken, TokenKind, Tokenizer};
 use super::tree::{
-    ColumnRole, ColumnSyntax, CreateRelation, DropRelation, Identifier, IfExists, Property, QueryAction, RelationKind,
-    RowSyntax, ShowSubject, StatementTree, Term,
+    ColumnRole, ColumnSyntax, CreateRelation, Dialect, DropRelation, Identifier, IfExists, Property, QueryAction,
+    RelationKind, RowSyntax, ShowSubject, StatementTree, Term,
 };
-use crate::error::{Checked, Span, SqlError};
+use crate::error::{Checked, ErrorClass, Span, SqlError};
 use ottla_connector::Value;
 
 const STATEMENT_BYTES_MAX: usize = 256 << 10;
 
 const KINDS: [(&str, RelationKind); 2] = [("STREAM", RelationKind::Stream), ("TABLE", RelationKind::Table)];
 
-const LISTS: [(&str, ShowSubject); 10] = [
+pub(super) const LISTS: [(&str, ShowSubject); 10] = [
     ("STREAMS", ShowSubject::Relations(RelationKind::Stream)),
     ("TABLES", ShowSubject::Relations(RelationKind::Table)),
     ("VIEWS", ShowSubject::Views),
@@ -111,8 +112,56 @@ pub fn parse(script: &str) -> Result<Vec<Statement<'_>>, SqlError> {
 
 /// Like [`parse`], with the values of `$1`, `$2` and so on. A value is never read as SQL.
 pub fn parse_with<'a>(script: &'a str, parameters: &[Value]) -> Result<Vec<Statement<'a>>, SqlError> {
-    let mut tokenizer = Tokenizer::new(script);
     let mut statements = Vec::new();
+    let mut postgres = None;
+    let mut unused_dialect = None;
+    each_statement(script, |tokens, span| {
+        let tree = tree_of(script, tokens, parameters, postgres.as_ref())?;
+        unused_dialect = None;
+        match tree {
+            StatementTree::Set { name, value } if name == Dialect::SETTING => {
+                postgres = match value.as_deref() {
+                    Some("postgresql") => Some(PgContext::of_values(parameters)),
+                    Some("ottla") | None => None,
+                    Some(other) => {
+                        return Err(span.error(format!("the dialect {other} is neither ottla nor postgresql")));
+                    }
+                };
+                unused_dialect = Some(span);
+            }
+            tree => statements.push(Statement { tree, span, is_joined_later: false, script }),
+        }
+        Ok(())
+    })?;
+    if let Some(span) = unused_dialect {
+        return Err(span.error("a dialect holds only for the statements behind it in the same script"));
+    }
+    mark_joined_tables(&mut statements);
+    Ok(statements)
+}
+
+/// Parses one statement in the dialect `postgresql`.
+pub fn parse_postgres<'a>(script: &'a str, context: &PgContext) -> Result<Statement<'a>, SqlError> {
+    let mut statements = Vec::new();
+    let parsed = each_statement(script, |tokens, span| {
+        statements.push(Statement {
+            tree: tree_of(script, tokens, &[], Some(context))?,
+            span,
+            is_joined_later: false,
+            script,
+        });
+        Ok(())
+    });
+    let only = parsed.and_then(|()| statements.try_into().map_err(|_| SqlError::new("expected one statement")));
+    only.map(|[only]: [_; 1]| only).map_err(|error| error.of_class(ErrorClass::Syntax))
+}
+
+/// Passes the tokens and the place of each statement to `take`. The last token is `End`.
+pub(super) fn each_statement<'a>(
+    script: &'a str,
+    mut take: impl FnMut(Vec<SqlToken<'a>>, Span) -> Checked<()>,
+) -> Checked<()> {
+    let mut tokenizer = Tokenizer::new(script);
     let mut tokens: Vec<SqlToken<'_>> = Vec::new();
     loop {
         let token = tokenizer.next_token()?;
@@ -126,14 +175,25 @@ pub fn parse_with<'a>(script: &'a str, parameters: &[Value]) -> Result<Vec<State
         if let (Some(first), Some(last)) = (tokens.first(), tokens.last()) {
             let span = first.span.to(last.span);
             tokens.push(SqlToken { kind: TokenKind::End, span: Span { start: span.end, end: span.end } });
-            let tree = SqlParser::new(script, std::mem::take(&mut tokens), parameters).whole_statement()?;
-            statements.push(Statement { tree, span, is_joined_later: false, script });
+            take(std::mem::take(&mut tokens), span)?;
         }
         if token.kind == TokenKind::End {
-            mark_joined_tables(&mut statements);
-            return Ok(statements);
+            return Ok(());
         }
     }
+}
+
+fn tree_of(
+    script: &str,
+    tokens: Vec<SqlToken<'_>>,
+    parameters: &[Value],
+    postgres: Option<&PgContext>,
+) -> Checked<StatementTree> {
+    let mut parser =
+        SqlParser::new(script, if postgres.is_some() { without_schemas(tokens) } else { tokens }, parameters);
+    parser.postgres = postgres;
+    parser.refuse_postgres_statement()?;
+    parser.whole_statement()
 }
 
 impl SqlParser<'_> {

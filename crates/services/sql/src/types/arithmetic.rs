@@ -7,6 +7,8 @@ use num_bigint::Sign;
 use ottla_connector::Value;
 use ottla_connector::data::Decimal;
 
+pub(crate) const DIVISION_BY_ZERO: &str = "division by zero";
+
 /// The fewest digits behind the point of a quotient of decimals.
 const QUOTIENT_SCALE_MIN: u32 = 6;
 
@@ -116,7 +118,7 @@ fn of_doubles(operator: Arithmetic, left: f64, right: f64) -> f64 {
 
 fn of_integers(operator: Arithmetic, left: i64, right: i64, of: &SqlType) -> Computed<Value> {
     let result = match operator {
-        Arithmetic::Divide | Arithmetic::Remainder if right == 0 => return Err(bad("division by zero")),
+        Arithmetic::Divide | Arithmetic::Remainder if right == 0 => return Err(bad(DIVISION_BY_ZERO)),
         Arithmetic::Add => left.checked_add(right),
         Arithmetic::Subtract => left.checked_sub(right),
         Arithmetic::Multiply => left.checked_mul(right),
@@ -150,11 +152,11 @@ fn of_any_scale(operator: Arithmetic, left: &Value, right: &Value, of: &SqlType)
     decimal::shortest(&of_decimals(operator, &left, &right, scale)?)
 }
 
-fn of_decimals(operator: Arithmetic, left: &Decimal, right: &Decimal, scale: i32) -> Computed<Decimal> {
+pub(crate) fn of_decimals(operator: Arithmetic, left: &Decimal, right: &Decimal, scale: i32) -> Computed<Decimal> {
     let ([left, right], common) = aligned(left, right)?;
     let exact = match operator {
         Arithmetic::Divide | Arithmetic::Remainder if right.sign() == Sign::NoSign => {
-            return Err(bad("division by zero"));
+            return Err(bad(DIVISION_BY_ZERO));
         }
         Arithmetic::Add => Decimal::from_unscaled(left + right, common),
         Arithmetic::Subtract => Decimal::from_unscaled(left - right, common),

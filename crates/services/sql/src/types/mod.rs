@@ -5,13 +5,14 @@ mod cast;
 mod compare;
 mod cut;
 pub(crate) mod decimal;
+pub(crate) mod postgres;
 mod row_key;
 mod sql_type;
 mod text;
 pub(crate) mod time;
 mod time_rules;
 
-pub(crate) use arithmetic::{arithmetic_type, as_double, calculate, negate};
+pub(crate) use arithmetic::{DIVISION_BY_ZERO, arithmetic_type, as_double, calculate, negate, of_decimals};
 pub(crate) use cast::{can_cast, cast, parse_as};
 pub(crate) use compare::{compare, compare_by_time, compare_rows, is_same};
 pub(crate) use row_key::{GroupKey, RowKey, compare_sorted, row_bytes};

@@ -15,6 +15,7 @@ use crate::configuration;
 use crate::failure::Failure;
 use ottla_backup::settings::BackupConfig;
 use ottla_metadata::settings::BrokerConfig;
+use ottla_proxy::POSTGRES_LISTENER;
 use std::path::Path;
 
 /// The setting that selects a [`Quick`]. It is in the files of `--nodes` and of the container image.
@@ -43,6 +44,7 @@ pub(super) struct Beside {
     registry: Option<Embedded>,
     console: Option<Embedded>,
     rest: Option<Embedded>,
+    postgres: Option<Embedded>,
     worker: Option<Settings>,
     lake: lake::Taken,
     backup: Option<BackupConfig>,
@@ -55,14 +57,16 @@ pub(super) struct UsualPorts {
     pub(super) proxy: u16,
     pub(super) worker: u16,
     pub(super) catalog: u16,
+    /// 5432 often belongs to a real PostgreSQL. None opens no port.
+    pub(super) postgres: Option<u16>,
 }
 
 impl Quick {
     fn ports(self) -> UsualPorts {
         match self {
-            Quick::Container => UsualPorts { registry: 0, proxy: 0, worker: 0, catalog: 0 },
+            Quick::Container => UsualPorts { registry: 0, proxy: 0, worker: 0, catalog: 0, postgres: None },
             Quick::Off | Quick::Local | Quick::Demo => {
-                UsualPorts { registry: 8081, proxy: 8082, worker: 8083, catalog: 8181 }
+                UsualPorts { registry: 8081, proxy: 8082, worker: 8083, catalog: 8181, postgres: Some(8432) }
             }
         }
     }
@@ -88,8 +92,8 @@ impl Quick {
     fn close_unnamed_ports(self, settings: &mut Settings) {
         let is_named = |name: &str| settings.get(name).is_some_and(|url| !url.trim().is_empty());
         let mut closed = match self {
-            Quick::Off => vec![console::LISTENERS, rest::EMBEDDED_LISTENERS, registry::LISTENERS],
-            Quick::Container => vec![rest::EMBEDDED_LISTENERS],
+            Quick::Off => vec![console::LISTENERS, rest::EMBEDDED_LISTENERS, registry::LISTENERS, POSTGRES_LISTENER],
+            Quick::Container => vec![rest::EMBEDDED_LISTENERS, POSTGRES_LISTENER],
             Quick::Local | Quick::Demo => Vec::new(),
         };
         // Whoever names a registry or a worker runs one, and probably on the usual port.
@@ -111,6 +115,7 @@ pub(super) fn split(mut settings: Settings) -> Result<(BrokerConfig, Beside), Fa
     let registry = registry::take(&mut settings)?;
     let lake = lake::take(&mut settings, registry.as_ref())?;
     let backup = backup::take(&mut settings)?;
+    let postgres = rest::take_postgres(&mut settings, registry.as_ref())?;
     let rest = rest::take(&mut settings, registry.as_ref())?;
     let console = console::take(&mut settings, registry.as_ref())?;
     let worker = if quick == Quick::Off { None } else { connect::take(&mut settings) };
@@ -130,7 +135,18 @@ pub(super) fn split(mut settings: Settings) -> Result<(BrokerConfig, Beside), Fa
     config.warnings.extend(rest.as_ref().map_or(Ok(Vec::new()), rest::warnings)?);
     Ok((
         config,
-        Beside { quick, ports: quick.ports(), _reserved: reserved, registry, console, rest, worker, lake, backup },
+        Beside {
+            quick,
+            ports: quick.ports(),
+            _reserved: reserved,
+            registry,
+            console,
+            rest,
+            postgres,
+            worker,
+            lake,
+            backup,
+        },
     ))
 }
 

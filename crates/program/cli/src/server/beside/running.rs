@@ -15,11 +15,12 @@ use ottla_console::{Console, Presence};
 use ottla_host::Host;
 use ottla_metadata::settings::BrokerConfig;
 use ottla_net::http::Origin;
-use ottla_proxy::RestProxy;
+use ottla_proxy::{POSTGRES_LISTENER, PostgresListener, RestProxy};
 use ottla_registry::{Registry, RegistryConfig};
 use std::io;
 
 const LISTENERS: &str = "listeners";
+const POSTGRES: &str = "SQL";
 const CONSOLE_IN_CONTAINER: &str = "http://0.0.0.0:8080";
 
 /// A server's name in the banner, its usual port, and the setting that names another.
@@ -52,6 +53,7 @@ pub(in crate::server) struct Services<'a> {
     worker: Option<(Part, Settings)>,
     /// The proxy, with its port unless the settings name that.
     rest: Option<(Option<Part>, RestProxy)>,
+    postgres: Option<PostgresListener>,
     console: Option<Console>,
     balancer: Option<balancer::Running>,
     lake: Option<lake::Running>,
@@ -69,6 +71,7 @@ impl<'a> Services<'a> {
             registry: None,
             worker: None,
             rest: None,
+            postgres: None,
             console: None,
             balancer: None,
             lake: None,
@@ -82,9 +85,12 @@ impl<'a> Services<'a> {
         if let Some(embedded) = &beside.rest {
             services.open_proxy(embedded).await?;
         }
+        if let Some(embedded) = &beside.postgres {
+            Box::pin(services.open_postgres(embedded)).await?;
+        }
         if let Some(settings) = &beside.worker {
             services.open_worker(settings).await?;
-            services.introduce_worker_to_proxy();
+            services.introduce_worker();
         }
         if let Some(embedded) = &beside.console {
             services.open_console(embedded).await?;
@@ -143,6 +149,7 @@ impl<'a> Services<'a> {
             (None, Some(embedded)) => Box::pin(registry::serve(embedded, config, broker, end)).await,
             (None, None) => end.await,
         };
+        drop(self.postgres);
         if let Some(console) = self.console {
             console.stop().await;
         }
@@ -200,6 +207,26 @@ impl<'a> Services<'a> {
         Ok(())
     }
 
+    async fn open_postgres(&mut self, embedded: &Embedded) -> Result<(), Failure> {
+        let Node { config, broker, .. } = self.node;
+        let named = embedded.settings.get(POSTGRES_LISTENER);
+        let usual = self.beside.ports.postgres.map(|port| format!("127.0.0.1:{port}"));
+        let Some(address) = named.cloned().or(usual) else { return Ok(()) };
+        let Some(mut settings) = rest::completed(embedded, config, broker) else { return Ok(()) };
+        settings.insert(POSTGRES_LISTENER.to_owned(), address);
+        settings.entry(rest::REGISTRY_URL.to_owned()).or_insert_with(|| self.registry_url().unwrap_or_default());
+        let own = checked::<PostgresListener>(&settings, &embedded.source)?;
+        self.lines.push(match embedded.open::<PostgresListener>(&own, broker, &self.timers.host.clone()).await {
+            Ok(listener) => {
+                let url = self.postgres.insert(listener).url();
+                Line::showing(POSTGRES, &url, format!("psql {url}"))
+            }
+            Err(failure) if named.is_some() => return Err(failure),
+            Err(failure) => Line::left_out(POSTGRES, &failure),
+        });
+        Ok(())
+    }
+
     async fn open_worker(&mut self, given: &Settings) -> Result<(), Failure> {
         let held = match given.get(LISTENERS) {
             Some(url) => {
@@ -221,15 +248,16 @@ impl<'a> Services<'a> {
         Ok(())
     }
 
-    fn introduce_worker_to_proxy(&self) {
-        let (Some((_, proxy)), Some((part, worker)), Some(url)) = (&self.rest, &self.worker, self.worker_url()) else {
-            return;
+    fn introduce_worker(&self) {
+        let Some(((part, worker), url)) = self.worker.as_ref().zip(self.worker_url()) else { return };
+        let is_used = || {
+            let presence = part.neighbour(self.node.broker, connect::config_topic(worker).to_owned());
+            Box::new(move || matches!(presence(), Presence::Used))
         };
-        let presence = part.neighbour(self.node.broker, connect::config_topic(worker).to_owned());
-        if let Err(error) = proxy.set_own_worker(url, Box::new(move || matches!(presence(), Presence::Used))) {
-            tracing::warn!(
-                "the REST proxy cannot reach the Connect worker, so its reads by key scan a partition: {error}"
-            );
+        let of_proxy = self.rest.iter().map(|(_, proxy)| proxy.set_own_worker(url.clone(), is_used()));
+        let of_listener = self.postgres.iter().map(|listener| listener.set_own_worker(url.clone(), is_used()));
+        for error in of_proxy.chain(of_listener).filter_map(Result::err) {
+            tracing::warn!("the Connect worker cannot be reached, so reads by key scan a partition: {error}");
         }
     }
 
@@ -250,6 +278,9 @@ impl<'a> Services<'a> {
             settings.insert(console::WORKER_URL.to_owned(), registry::reachable(part.origin.clone()).to_string());
             let topic = settings.entry("ottla.console.connect.topic".to_owned());
             topic.or_insert_with(|| connect::config_topic(worker).to_owned());
+        }
+        if let Some(listener) = &self.postgres {
+            settings.entry("ottla.console.postgresql.url".to_owned()).or_insert_with(|| listener.url());
         }
         let own = checked::<Console>(&settings, &embedded.source)?;
         if let Some((part, _)) = registry {

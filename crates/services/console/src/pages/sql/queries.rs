@@ -49,7 +49,8 @@ pub(super) async fn show_one(cx: &PageContext) -> Outcome {
         cx.audit(&select);
         rows = run_script(cx, select).await?;
     }
-    Ok(render_one(&cx.place, &query, &rows).into())
+    let postgres_url = if cx.cluster.config.name.is_empty() { cx.options().postgres_url.as_str() } else { "" };
+    Ok(render_one(&cx.place, &query, &rows, postgres_url).into())
 }
 
 pub(super) async fn picture(cx: &PageContext) -> Outcome {
@@ -97,7 +98,7 @@ pub(super) fn render_all(place: &PageAddress, queries: &[QueryStatus]) -> Page {
     Page::new("Stored queries", body).section(SECTION)
 }
 
-fn render_one(place: &PageAddress, query: &QueryStatus, rows: &[OutputPart]) -> Page {
+fn render_one(place: &PageAddress, query: &QueryStatus, rows: &[OutputPart], postgres_url: &str) -> Page {
     let action = if query.state == "RUNNING" { ("PAUSE", "Pause") } else { ("RESUME", "Resume") };
     let body = html! {
         div.title {
@@ -114,6 +115,7 @@ fn render_one(place: &PageAddress, query: &QueryStatus, rows: &[OutputPart]) -> 
             dt { "Lag" } dd { (lag(query)) }
             dt { "Writes to" } dd { a.link href=(place.topic(&query.topic)) { (visible(&query.topic)) } }
             dt { "Connector" } dd { a.link href=(connector_link(place, &query.name)) { (visible(&query.name)) } }
+            @if query.view_plan.is_some() && !postgres_url.is_empty() { dt { "Read it at" } dd { code { (postgres_url) } } }
         }
         @if !rows.is_empty() {
             h2 { "Rows " small { "at most " (VIEW_ROWS_MAX) } }

@@ -1,15 +1,18 @@
 //! Plans `FROM`. The row of a join has the values of all sources, one behind the other.
 
 use super::bound::{FromClause, FromInput, FromJoin};
-use super::planner::FinitePlanner;
+use super::planner::{FinitePlanner, SystemRows};
 use crate::bare::ResultColumn;
 use crate::catalog::Relation;
 use crate::error::{Checked, Span, SqlError};
 use crate::expression::{Binder, BindingRules, ColumnScope, Expression, Operator, ScopeColumn};
-use crate::finite::operators::{FiniteQuery, RowOperator, TopicScan};
+use crate::finite::operators::{FiniteQuery, RowOperator, RowStep, TopicScan};
 use crate::plan::{PlannedSource, Purpose, QueryPlan, SourceField, check_single_row};
-use crate::syntax::tree::{Comparison, Identifier, JoinClause, JoinKind, RelationKind, Select, SourceName, SourceRows};
+use crate::syntax::tree::{
+    Comparison, Dialect, Identifier, JoinClause, JoinKind, RelationKind, Select, SourceName, SourceRows,
+};
 use crate::types::SqlType;
+use ottla_connector::Value;
 use std::rc::Rc;
 
 impl FinitePlanner<'_> {
@@ -19,7 +22,7 @@ impl FinitePlanner<'_> {
             return Ok((FromClause { first, joins: Vec::new() }, ColumnScope { outer, ..scope }));
         }
         let mut scope = ColumnScope { outer, ..ColumnScope::default() };
-        let mut from = match self.input(&select.from, &mut scope)? {
+        let mut from = match self.input(select, &select.from, &mut scope)? {
             FromInput::Rows(first) => FromClause { first, joins: Vec::new() },
             input => FromClause {
                 first: RowOperator::One,
@@ -28,7 +31,7 @@ impl FinitePlanner<'_> {
         };
         for clause in &select.joins {
             let left = scope.clone();
-            let input = self.input(&clause.source, &mut scope)?;
+            let input = self.input(select, &clause.source, &mut scope)?;
             let on = Binder::new(&scope, &self.types, self.rules()).condition(&clause.on)?;
             check_single_row(&on)?;
             let mut conditions = on.tests();
@@ -50,7 +53,7 @@ impl FinitePlanner<'_> {
 
     /// Returns the joins as a topology if a stored query could have them, so that both have the same rows and columns.
     fn joined_by_time(&self, select: &Select) -> Checked<Option<(RowOperator, ColumnScope)>> {
-        if select.joins.is_empty() {
+        if select.joins.is_empty() || self.dialect.get() == Dialect::Postgres {
             return Ok(None);
         }
         let mut relations = Vec::new();
@@ -90,7 +93,7 @@ impl FinitePlanner<'_> {
     }
 
     /// Adds the columns of a source to a scope.
-    fn input(&self, source: &SourceName, scope: &mut ColumnScope) -> Checked<FromInput> {
+    fn input(&self, select: &Select, source: &SourceName, scope: &mut ColumnScope) -> Checked<FromInput> {
         let is_within_subquery = scope.outer.is_some();
         let explained = |error: SqlError| if is_within_subquery { error.in_subquery() } else { error };
         Ok(FromInput::Rows(match &source.rows {
@@ -108,6 +111,9 @@ impl FinitePlanner<'_> {
                 Some(query) => {
                     let (columns, plain_names) = (query.columns.clone(), query.plain_names.clone());
                     of_query(FiniteQuery { columns, plain_names, rows: self.copy(&query.rows)? }, source, scope)?
+                }
+                None if let Some(table) = self.definer.system_table(&source.name, select)? => {
+                    of_system_rows(table, source, scope)?
                 }
                 None => {
                     let relation = self.relation(&source.name)?;
@@ -171,6 +177,29 @@ fn of_query(query: FiniteQuery, source: &SourceName, scope: &mut ColumnScope) ->
         scope.columns.push(ScopeColumn { source: own, name, value, is_listed: true });
     }
     Ok(query.rows)
+}
+
+fn of_system_rows(
+    SystemRows { columns, rows }: SystemRows,
+    source: &SourceName,
+    scope: &mut ColumnScope,
+) -> Checked<RowOperator> {
+    let (of, span) = (SqlType::Struct(columns.clone()), source.name.span);
+    let all = Operator::Constant(Value::Array(rows.into_iter().map(Value::Struct).collect()));
+    let row = Expression::leaf(Operator::Column(0), of.clone(), span);
+    let fields = columns.iter().enumerate().map(|(at, (_, of))| row.clone().within(Operator::Field(at), of.clone()));
+    let query = FiniteQuery {
+        rows: RowOperator::One
+            .then(RowStep::Explode(vec![Expression::leaf(all, SqlType::array(of), span)]))
+            .with_values(fields),
+        plain_names: columns.iter().map(|(name, _)| name.clone()).collect(),
+        columns: columns.into_iter().map(|(name, of)| ResultColumn { name, of }).collect(),
+    };
+    let name = Identifier {
+        typed: source.name.typed.rsplit('.').next().unwrap_or_default().to_owned(),
+        ..source.name.clone()
+    };
+    of_query(query, &SourceName { name, ..source.clone() }, scope)
 }
 
 /// Adds the columns of the items of an array, or of the rows that a function makes. `names` are those behind the alias.

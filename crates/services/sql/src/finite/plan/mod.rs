@@ -8,4 +8,4 @@ mod ordering;
 mod planner;
 mod subqueries;
 
-pub(crate) use planner::{FinitePlanner, QuerySources};
+pub(crate) use planner::{FinitePlanner, QuerySources, SystemRows};

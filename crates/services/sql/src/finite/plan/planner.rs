@@ -9,7 +9,7 @@ use crate::finite::operators::{FiniteQuery, FiniteStatement, RowOperator};
 use crate::finite::rewrite::rewritten;
 use crate::plan::QueryPlan;
 use crate::settings::{NULLS, QuerySettings};
-use crate::syntax::tree::{Identifier, Select, SetOperator};
+use crate::syntax::tree::{Dialect, Identifier, Select, SetOperator};
 use crate::types::{NamedTypes, SqlType, TimeRules};
 use ottla_connector::Value;
 use std::cell::{Cell, RefCell};
@@ -35,13 +35,26 @@ pub(crate) trait QuerySources {
         plan
     }
 
+    /// Returns a table of PostgreSQL's catalog. It may lack rows that cannot meet the condition of `select`.
+    fn system_table(&self, _name: &Identifier, _select: &Select) -> Checked<Option<SystemRows>> {
+        Ok(None)
+    }
+
     /// Returns whether a topic has the changes of a stored table that the catalog does not show.
     fn is_hidden_table(&self, _topic: &str) -> bool {
         false
     }
 }
 
+/// The rows of a table that lies in no topic.
+pub(crate) struct SystemRows {
+    pub(crate) columns: Vec<(String, SqlType)>,
+    pub(crate) rows: Vec<Vec<Value>>,
+}
+
 pub(crate) struct FinitePlanner<'a> {
+    /// That of the statement which is planned.
+    pub(super) dialect: Cell<Dialect>,
     pub(super) definer: Box<dyn QuerySources + 'a>,
     pub(super) types: NamedTypes,
     pub(super) now: Operator,
@@ -67,6 +80,7 @@ impl<'a> FinitePlanner<'a> {
     /// Returns a planner for which the time is an input.
     pub(crate) fn of_view(definer: impl QuerySources + 'a) -> FinitePlanner<'a> {
         FinitePlanner {
+            dialect: Cell::default(),
             types: definer.types(),
             definer: Box::new(definer),
             now: Operator::Now,
@@ -97,12 +111,14 @@ impl<'a> FinitePlanner<'a> {
     }
 
     pub(crate) fn statement(&self, select: &Select) -> Checked<FiniteStatement> {
+        self.dialect.set(select.dialect);
         self.waiting.take();
         self.subquery_count.take();
         self.copied_parts.take();
         let query = self.query(select)?;
         let mut names = std::collections::BTreeSet::new();
-        if let Some(column) = query.columns.iter().find(|column| !names.insert(&column.name)) {
+        let may_repeat = select.dialect == Dialect::Postgres && self.now != Operator::Now;
+        if let Some(column) = query.columns.iter().find(|column| !may_repeat && !names.insert(&column.name)) {
             return Err(select.span.error(format!("there are two columns {}; rename one with AS", column.name)));
         }
         let subqueries = self.subqueries.take().into_iter().map(|(rows, result)| ((self.rewrite)(rows), result));
@@ -136,13 +152,14 @@ impl<'a> FinitePlanner<'a> {
     }
 
     pub(super) fn rules(&self) -> BindingRules<'_> {
-        let has_ksqldb_nulls = self.definer.settings().is(&NULLS, "ksqldb");
+        let has_ksqldb_nulls = self.dialect.get() == Dialect::Ottla && self.definer.settings().is(&NULLS, "ksqldb");
         BindingRules {
             is_transient: true,
             has_wide_sums: true,
             has_ksqldb_nulls,
             admits_mixed_json: false,
             times: self.definer.times(),
+            dialect: self.dialect.get(),
             now: Some(&self.now),
             finite: Some(self),
             uses: self.uses,

@@ -3,7 +3,7 @@
 use crate::bare::{ColumnTimes, FetchedRecord, RecordDoubts, ResultSink};
 use crate::budget::QueryBudget;
 use crate::catalog::Relation;
-use crate::error::{Span, SqlError};
+use crate::error::{ErrorClass, Span, SqlError};
 use crate::expression::{EvaluationRules, Expression, may_meet, meets};
 use crate::finite::operators::{RecordBounds, RowOperator, RowStep};
 use crate::formats::CodecError;
@@ -11,7 +11,7 @@ use crate::plan::OutputColumn;
 use crate::settings::TOLERANCE;
 use crate::syntax::tree::{Select, SourceRows};
 use crate::topology::Surroundings;
-use crate::types::{Computed, bad, row_bytes};
+use crate::types::{Computed, DIVISION_BY_ZERO, bad, row_bytes};
 use ottla_connector::Value;
 use ottla_connector::data::BadRecord;
 use std::cell::{Cell, RefCell};
@@ -310,9 +310,10 @@ impl RowExecutor<'_> {
         self.next_row()?;
         let sentence = || format!("{} fails: {why}", origin());
         if !self.skips {
-            return Err(
-                SqlError::new(format!("{}. To skip such records: SET '{}'='all'", sentence(), TOLERANCE.name)).into()
-            );
+            let class =
+                if why.0.ends_with(DIVISION_BY_ZERO) { ErrorClass::DivisionByZero } else { ErrorClass::BadValue };
+            let message = format!("{}. To skip such records: SET '{}'='all'", sentence(), TOLERANCE.name);
+            return Err(SqlError::new(message).of_class(class).into());
         }
         let mut left_out = self.left_out.borrow_mut();
         left_out.skipped += 1;

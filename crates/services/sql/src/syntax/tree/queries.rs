@@ -27,6 +27,28 @@ pub(crate) struct Select {
     /// The names that an alias gives to its first columns.
     pub(crate) column_names: Vec<Identifier>,
     pub(crate) span: Span,
+    pub(crate) dialect: Dialect,
+}
+
+/// Whose meaning a query has where ksqlDB and PostgreSQL differ.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum Dialect {
+    #[default]
+    Ottla,
+    Postgres,
+}
+
+impl Dialect {
+    /// `SET` with this name selects the dialect of the statements behind it.
+    pub(crate) const SETTING: &str = "sql.dialect";
+
+    /// Returns a script in which a statement has this dialect.
+    pub(crate) fn script(self, statement: &str) -> String {
+        match self {
+            Dialect::Ottla => statement.to_owned(),
+            Dialect::Postgres => format!("SET '{}' = 'postgresql';\n{statement}", Dialect::SETTING),
+        }
+    }
 }
 
 /// A query of `WITH`.
@@ -65,6 +87,7 @@ impl Select {
             offset: 0,
             column_names: Vec::new(),
             span,
+            dialect: Dialect::Ottla,
         }
     }
 

@@ -22,8 +22,13 @@ pub(super) struct NodePlan {
 
 /// Plans the nodes of a cluster in `folder`.
 pub(super) fn plan(arguments: &QuickStart, folder: &Path, ports: &mut ReservedPorts) -> Result<Vec<NodePlan>, Failure> {
-    let beside =
-        UsualPorts { registry: ports.add()?, proxy: ports.add()?, worker: ports.add()?, catalog: ports.add()? };
+    let beside = UsualPorts {
+        registry: ports.add()?,
+        proxy: ports.add()?,
+        worker: ports.add()?,
+        catalog: ports.add()?,
+        postgres: None,
+    };
     let overrides = [defaults(folder, ports)?, arguments.overrides.clone()].concat();
     let mut arguments = QuickStart { listen: String::new(), data: folder.join("data"), overrides, ..*arguments };
     let mut plans = Vec::new();

@@ -1,0 +1,10 @@
+//! The types of PostgreSQL that stand for those of SQL, and the texts and bytes in which its protocol carries their values.
+
+mod binary;
+mod literals;
+mod table;
+mod text;
+
+pub(crate) use literals::{array_items, bytea_of, without_zone};
+pub use table::PgType;
+pub(crate) use text::{jsonb_text, text_of};

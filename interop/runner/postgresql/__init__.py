@@ -1,0 +1,20 @@
+"""The lane `postgresql`: PostgreSQL's clients get the same from Ottla as from a real PostgreSQL with the same rows."""
+import argparse
+import pathlib
+
+from ..databases.servers import Postgres
+from ..tally import Tally
+from . import clients, guards, secured, statements
+from .twins import Twins
+
+
+def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """Runs the checks whose names hold a part of `--only`."""
+    with Postgres(folder) as database:
+        twins = Twins(folder / "open", database)
+        if not tally.check("psql creates a view", twins.start):
+            return False
+        checks = clients.checks(twins) | guards.checks(twins) | statements.checks(twins) | secured.checks(folder / "secured")
+        parts = (options.only or "").split(",")
+        outcomes = [tally.check(name, check) for name, check in checks.items() if any(part in name for part in parts)]
+        return all(outcomes)
