@@ -10,6 +10,7 @@ from .twins import Twins
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """Runs the checks whose names hold a part of `--only`."""
+    folder.mkdir(parents=True, exist_ok=True)
     with Postgres(folder) as database:
         twins = Twins(folder / "open", database)
         if not tally.check("psql creates a view", twins.start):

@@ -24,6 +24,7 @@ CATCH_UP_S = 1800
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """Only wrong rows fail."""
+    folder.mkdir(parents=True, exist_ok=True)
     with Postgres(folder, {"shared_buffers": "512MB"}) as database:
         return tally.check("reads of a view that changes", ReadBench(Twins(folder / "node", database), folder, options.records or ROWS, options.seconds).run)
 

@@ -7,7 +7,6 @@ from typing import Any
 from .. import cache
 from ..expect import equal
 from ..sql.tpc import SUITES, SuiteJudge, SuiteStreams
-from ..waiting import until
 from .twins import TOTALS, Twins
 
 BOUND: list[tuple[str, list[Any]]] = [
@@ -62,12 +61,15 @@ def checks(twins: Twins) -> dict[str, Callable[[], None]]:
         twins.database.sql("DROP TABLE orders")
         streams = SuiteStreams(SUITES["TPC-H"], twins.site, 1)
         SuiteJudge(streams, twins.database)
+        for table, columns in streams.tables.items():
+            for name in (column.split()[0] for column in columns if column.endswith("VARCHAR")):
+                twins.database.sql(f"ALTER TABLE {table} ALTER {name} TYPE text")
         compare([(query.replace("%", "%%"), []) for query in streams.queries.values()])
 
     def kept_dialect() -> None:
         twins.site.sql("REFRESH MATERIALIZED VIEW totals")
         twins.psql(twins.ours, TOTALS)
-        until("the view is as before", lambda: not differences(twins, [("SELECT * FROM totals ORDER BY 1", None)]))
+        compare([("SELECT * FROM totals ORDER BY 1", None)])
         equal(twins.site.rows("SET 'sql.dialect' = 'postgresql'; SELECT CAST(2.7 AS INT)"), [(3,)])
 
     return {"statements: each has PostgreSQL's result, or is refused": listed,

@@ -21,7 +21,7 @@ public class Reader {
             totals.setString(1, "Bob");
             print(totals.executeQuery());
             connection.commit();
-            print(connection.getMetaData().getTables(null, "public", "%tal%", null), "TABLE_SCHEM", "TABLE_NAME", "TABLE_TYPE");
+            print(connection.getMetaData().getTables(null, "public", "tot%", null), "TABLE_SCHEM", "TABLE_NAME", "TABLE_TYPE");
             print(connection.getMetaData().getColumns(null, "public", "orders", "%"), "COLUMN_NAME", "DATA_TYPE", "TYPE_NAME", "ORDINAL_POSITION");
         }
     }

@@ -113,6 +113,15 @@ impl Relation {
         self.is_undeclared() && self.value.encoding.format == RecordFormat::Json
     }
 
+    /// Returns it with `NUMERIC` in place of some types that were inferred from plain JSON.
+    pub(crate) fn with_numeric(mut self, is_replaced: fn(&SqlType) -> bool) -> Relation {
+        if self.is_inferred() {
+            self.value
+                .map_types(|of| of.with_leaves(&|it| if is_replaced(it) { SqlType::Numeric } else { it.clone() }));
+        }
+        self
+    }
+
     pub(crate) fn value_position(&self, name: &str) -> Option<usize> {
         self.value.columns.iter().position(|(own, _)| own == name)
     }

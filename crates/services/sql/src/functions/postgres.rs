@@ -2,7 +2,7 @@
 
 use super::Arguments;
 use super::FunctionBody::Strict;
-use super::call::string;
+use super::call::{limited, string};
 use crate::syntax::tree::Arithmetic;
 use crate::types::postgres::{PgType, jsonb_text, text_of, without_zone};
 use crate::types::{Computed, DIVISION_BY_ZERO, SqlType, bad, cast, decimal, of_decimals};
@@ -35,6 +35,7 @@ functions! {
     "UPPER_ASCII" "STRING -> STRING" "Like `UCASE`, for the letters of ASCII." "UPPER_ASCII('äb')" => r#""äB""#, Strict(|it| Ok(string(it.text(0).to_ascii_uppercase())));
     "INITCAP_ASCII" "STRING -> STRING" "Like `INITCAP`, with words of the letters and digits of ASCII." "INITCAP_ASCII('jean-luc')" => r#""Jean-Luc""#, Strict(capitalized);
     "SUBSTRING_FROM" "STRING, BIGINT, [BIGINT] -> STRING" "Like `SUBSTRING`, but positions below 1 lie before the text." "SUBSTRING_FROM('abc', 0, 2)" => r#""a""#, Strict(part);
+    "REPLACE_PART" "STRING, STRING, STRING -> STRING" "Like `REPLACE`, but an empty text occurs nowhere." "REPLACE_PART('ab', '', '-')" => r#""ab""#, Strict(replaced);
     "POSIX_PATTERN" "STRING -> STRING" "Translates a regular expression of PostgreSQL, and fails if it would match other texts here." "POSIX_PATTERN('a.')" => r#""(?s)a.""#, Strict(java_pattern);
     "POSIX_ZONE" "STRING -> STRING" "Translates a zone of PostgreSQL, in which positive offsets lie west of Greenwich." "POSIX_ZONE('+02:00')" => r#""-02:00""#, Strict(zone);
     "WITHOUT_ZONE" "STRING -> STRING" "Removes the offset from the text of a time." "WITHOUT_ZONE('12:00+02')" => r#""12:00""#, Strict(|it| Ok(string(without_zone(it.text(0)))));
@@ -94,6 +95,15 @@ fn part(arguments: &Arguments<'_>) -> Computed<Value> {
     let [start, end] =
         [start, start.saturating_add(length)].map(|at| usize::try_from(at.saturating_sub(1)).unwrap_or(0));
     Ok(string(String::from_iter(arguments.text(0).chars().take(end).skip(start))))
+}
+
+fn replaced(arguments: &Arguments<'_>) -> Computed<Value> {
+    let [text, old, new] = [0, 1, 2].map(|at| arguments.text(at));
+    if old.is_empty() {
+        return Ok(string(text));
+    }
+    limited(text.matches(old).count().saturating_mul(new.len()))?;
+    Ok(string(text.replace(old, new)))
 }
 
 fn java_pattern(arguments: &Arguments<'_>) -> Computed<Value> {

@@ -94,7 +94,7 @@ impl<'a> Projector<'a> {
             .iter()
             .filter(|column| (column.is_listed || has_bounds && is_bound(column)) && !is_merged(column));
         for column in columns.filter(|column| source.is_none() || column.source == source) {
-            let is_declared = column.source.is_some_and(|own| scope.declared.contains(&own));
+            let is_declared = column.source.is_none_or(|own| scope.declared.contains(&own));
             let plain = if is_postgres && is_declared { postgres_name(&column.name) } else { column.name.clone() };
             let name = if scope.sources.len() > 1 && !is_postgres { self.qualified(column) } else { plain.clone() };
             binder.note(|uses| _ = uses.starred.insert(column.name.clone()));

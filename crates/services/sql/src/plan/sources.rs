@@ -4,7 +4,7 @@ use crate::catalog::{PSEUDO_COLUMNS, Relation};
 use crate::error::{Checked, Span};
 use crate::expression::{BindingRules, ColumnScope, Expression, Operator, ScopeColumn};
 use crate::formats::RecordFormat;
-use crate::syntax::tree::{RelationKind, SourceName};
+use crate::syntax::tree::{Dialect, RelationKind, SourceName};
 use crate::types::{SqlType, TimeRules};
 use ottla_connector::Value;
 
@@ -82,6 +82,9 @@ impl PlannedSource {
             // With cut times, a stored query reads the key of any topic in ms.
             let may_cut = !relation.is_undeclared() || !rules.is_transient && matches!(field, SourceField::Key(_));
             let of = if may_cut && rules.times == TimeRules::Cut { of.with_cut_ms() } else { rules.computed_as(of) };
+            // PostgreSQL compares no text as a time.
+            let is_plain = |it: &SqlType| rules.dialect == Dialect::Postgres && *it == SqlType::TimeText;
+            let of = of.with_leaves(&|it| if is_plain(it) { SqlType::String } else { it.clone() });
             let column = ScopeColumn { source, name, value: scope.next_position(of), is_listed };
             let is_fallback = matches!(field, SourceField::ValueText | SourceField::HeaderTexts);
             if is_fallback { &mut scope.fallbacks } else { &mut scope.columns }.push(column);

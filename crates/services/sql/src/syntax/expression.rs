@@ -218,7 +218,9 @@ impl<'a> SqlParser<'a> {
         if !self.takes("-") {
             return self.accessed();
         }
-        if let TokenKind::Number(digits) = *self.peek(0) {
+        // PostgreSQL casts a number before it negates it.
+        let is_cast_first = self.postgres.is_some() && *self.peek(1) == TokenKind::Symbol("::");
+        if let (TokenKind::Number(digits), false) = (self.peek(0).clone(), is_cast_first) {
             let number = self.number(&format!("-{digits}"), start)?;
             return self.postfixes(number, start);
         }

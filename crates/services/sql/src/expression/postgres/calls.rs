@@ -46,7 +46,7 @@ use CallRule::{As, Float, Rounding, Same, Text, Through, Typed};
 const VERSION: &str = concat!("PostgreSQL 9.4.0 (Ottla ", env!("CARGO_PKG_VERSION"), ")");
 
 /// Names with spaces between them, each list with its rule. The parser writes some of them for operators.
-const FUNCTIONS: [(&str, CallRule); 41] = [
+const FUNCTIONS: [(&str, CallRule); 42] = [
     (
         "count sum min max bool_and bool_or every string_agg array_agg percentile_cont percentile_disc mode grouping corr",
         Same,
@@ -56,10 +56,7 @@ const FUNCTIONS: [(&str, CallRule); 41] = [
         Same,
     ),
     ("abs mod pi sin cos tan atan atan2 degrees radians random coalesce nullif greatest least", Same),
-    (
-        "length char_length character_length octet_length btrim ltrim rtrim left right lpad rpad replace repeat reverse",
-        Same,
-    ),
+    ("length char_length character_length octet_length btrim ltrim rtrim left right lpad rpad repeat reverse", Same),
     ("split_part strpos starts_with ascii md5 quote_ident posix_zone", Same),
     ("now date_trunc date_bin date make_date age to_char to_date to_timestamp", Same),
     (
@@ -70,6 +67,7 @@ const FUNCTIONS: [(&str, CallRule); 41] = [
         "jsonb_array_length jsonb_array_elements jsonb_array_elements_text jsonb_each jsonb_each_text jsonb_object_keys",
         Same,
     ),
+    ("replace", As("REPLACE_PART")),
     ("trim", As("BTRIM")),
     ("lower lcase", As("LOWER_ASCII")),
     ("upper", As("UPPER_ASCII")),
@@ -102,7 +100,7 @@ const FUNCTIONS: [(&str, CallRule); 41] = [
     ("version", Text(Some(VERSION))),
     ("pg_get_userbyid", Text(Some("ottla"))),
     ("pg_encoding_to_char", Text(Some("UTF8"))),
-    ("pg_get_expr obj_description col_description shobj_description", Text(None)),
+    ("pg_get_expr pg_get_constraintdef obj_description col_description shobj_description", Text(None)),
     ("pg_table_is_visible pg_type_is_visible", CallRule::True),
     ("current_schemas", CallRule::Schemas),
     ("to_jsonb", As("TO_JSON")),

@@ -171,7 +171,11 @@ impl<'a> FinitePlanner<'a> {
         if let Some(known) = self.relations.borrow().get(&key) {
             return Ok(known.clone());
         }
-        let relation = (self.adapt)(self.definer.relation(name).map_err(|error| error.or_at(name.span))?);
+        let mut relation = self.definer.relation(name).map_err(|error| error.or_at(name.span))?;
+        if self.dialect.get() == Dialect::Postgres {
+            relation = relation.with_numeric(|of| *of == SqlType::Double);
+        }
+        let relation = (self.adapt)(relation);
         self.relations.borrow_mut().insert(key, relation.clone());
         Ok(relation)
     }

@@ -16,15 +16,9 @@ pub(in crate::session) struct PostgresSources<'a> {
 }
 
 impl QuerySources for PostgresSources<'_> {
-    /// A client gets the types before the first row, so no later record may widen a number. A text is compared as a text.
+    /// A client gets the types before the first row, so no later record may widen an integer.
     fn relation(&self, name: &Identifier) -> Checked<Relation> {
-        let mut relation = self.definer.relation(name)?;
-        let is_inferred = relation.is_inferred();
-        let fixed = |of: &SqlType| if is_inferred && of.is_number() { SqlType::Numeric } else { of.clone() };
-        relation.value.map_types(|of| of.with_leaves(&fixed));
-        relation
-            .map_types(|of| of.with_leaves(&|of| if *of == SqlType::TimeText { SqlType::String } else { of.clone() }));
-        Ok(relation)
+        Ok(self.definer.relation(name)?.with_numeric(SqlType::is_number))
     }
 
     fn types(&self) -> NamedTypes {
