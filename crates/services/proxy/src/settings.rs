@@ -4,6 +4,7 @@
 use ottla_client::config::{self, consumer, producer};
 use ottla_host::CollectTree;
 use ottla_host::setting::{Kind, Setting, Settings, Valid};
+use ottla_net::http::Origin;
 use ottla_web::ALLOWED_HOSTS;
 use ottla_web::confluent::{Listener, MISSING_PROTECTIONS, check_client_certificates, check_protections};
 use ottla_web::login::{LoginOptions, is_free_setting};
@@ -12,12 +13,16 @@ use std::time::Duration;
 
 type Texts = BTreeMap<String, String>;
 
+/// The setting with the address for the clients of PostgreSQL. It has the same name in a broker's file.
+pub const POSTGRES_LISTENER: &str = "ottla.postgresql.listener";
+
 /// Prefixes of the settings of Kafka clients.
 const CLIENTS: [&str; 4] = ["client.", "producer.", "consumer.", "admin."];
 /// Beginnings of the client settings that decide where a connection goes, and as whom.
 const CONNECTION: [&str; 4] = ["bootstrap.servers", "security.", "ssl.", "sasl."];
 /// Beginnings of other settings that have no row here.
-const PASSED_ON: [&str; 5] = ["ssl.", "listener.name.", "schema.registry.", "config.providers", "confluent.telemetry."];
+const PASSED_ON: [&str; 6] =
+    ["ssl.", "ottla.connect.ssl.", "listener.name.", "schema.registry.", "config.providers", "confluent.telemetry."];
 const NO_JAVA: &str = "Java classes cannot run here; remove the setting";
 const NO_RATE_LIMITS: &str = "there are no rate limits; set Kafka's quotas for the users";
 const NO_ROUTE_LISTS: &str = "single routes cannot be closed; use Kafka's ACLs, api.v2.enable or api.v3.enable";
@@ -46,6 +51,10 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     pub(crate) connections_max: usize = Setting::new("ottla.connections.max", Kind::Int, "1000").valid(Valid::AtLeast(1)).doc("Maximum number of connections of a listener."),
     pub(crate) serves_anonymous: bool = Setting::new("ottla.anonymous.enable", Kind::Boolean, "false")
         .doc("Whether addresses beyond loopback need no login, unless the brokers, editors or an identity provider demand one."),
+    postgres: String = Setting::new(POSTGRES_LISTENER, Kind::String, "")
+        .doc("`HOST:PORT` for the clients of PostgreSQL. It has the same name in a broker's file, where it needs no listener for HTTP."),
+    pub(crate) worker_urls: Vec<String> = Setting::new("ottla.connect.url", Kind::List, "")
+        .doc("Connect workers that run views and stored tables. Without them, a `SELECT` by key scans a partition. Inside a broker, it defaults to the broker's worker. `ottla.connect.ssl.*` are the `ssl.*` settings for them."),
     pub(crate) has_audit_topic: bool = ottla_web::audit::AUDIT_TOPIC,
     pub(crate) hosts: Vec<String> = ALLOWED_HOSTS,
     pub(crate) origins: Vec<String> = Setting::new("access.control.allow.origin", Kind::List, "").doc("Origins that may make cross-origin requests, or `*`."),
@@ -54,6 +63,7 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     ;
     Setting::new("bootstrap.servers", Kind::List, "").doc("Brokers, as `host:port` or `PROTOCOL://host:port`."),
     Setting::new("schema.registry.url", Kind::List, "http://localhost:8081").doc("Nodes of the schema registry. If empty, the formats with a schema are refused."),
+    Setting::new("ottla.connect.basic.auth.user.info", Kind::Password, "").null().doc("`user:password` for the workers of `ottla.connect.url`."),
     Setting::new("authentication.method", Kind::String, "NONE").refused("Basic and Bearer logins are checked as Kafka users; remove the setting"),
     Setting::new("kafka.rest.resource.extension.class", Kind::List, "").refused(NO_JAVA),
     Setting::new("resource.extension.class", Kind::List, "").refused(NO_JAVA),
@@ -77,6 +87,7 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
 pub struct RestConfig {
     pub(crate) options: Options,
     pub(crate) listeners: Vec<Listener>,
+    pub(crate) postgres: Option<Origin>,
     /// Settings of the connections to brokers.
     pub(crate) client: Texts,
     pub(crate) producer: Texts,
@@ -96,7 +107,11 @@ impl RestConfig {
         let options = Options::read(given).map_err(|fault| fault.0)?;
         let default = [format!("http://localhost:{}", options.port)];
         let urls = if options.listeners.is_empty() { &default[..] } else { &options.listeners };
+        let postgres = Some(options.postgres.trim()).filter(|address| !address.is_empty()).map(|address| {
+            Origin::parse(&format!("http://{address}")).ok_or(format!("{POSTGRES_LISTENER}={address} is no HOST:PORT"))
+        });
         let config = RestConfig {
+            postgres: postgres.transpose()?,
             listeners: urls.iter().map(|url| Listener::parse(url, &options.protocols)).collect::<Result<_, _>>()?,
             client: client(given)?,
             producer: of_client(given, "producer.", producer::ROWS)?,

@@ -6,34 +6,41 @@ mod instances;
 mod memory;
 mod producers;
 mod schemas;
+mod sessions;
 mod styles;
+mod workers;
 
 pub(crate) use instance::{Instance, Reading, Source};
 pub(crate) use memory::{Memory, Room, UNIT_BYTES};
 pub(crate) use ottla_schema::client::Naming;
 pub(crate) use producers::{Outgoing, OutgoingHeaders, Sender};
 pub(crate) use schemas::Writer;
+pub(crate) use sessions::WorkerLogin;
+pub use workers::WorkerPresence;
 
 use super::error::RestError;
 use super::settings::RestConfig;
 use instances::Instances;
 use ottla_host::{Host, Monotonic};
+use ottla_net::http::Origin;
 use ottla_net::http::header::HeaderValue;
 use ottla_schema::client::{RegistryClient, SchemaCache};
 use ottla_search::Searches;
 use ottla_search::display::Masks;
 use ottla_sql::QueryGate;
 use ottla_web::audit::Audit;
-use ottla_web::login::{LoginRequirement, Logins, StoredUsers, User};
+use ottla_web::login::{LoginError, LoginRequirement, Logins, StoredUsers, User};
 use ottla_web::{Parsers, has_authorizer};
 use parking_lot::Mutex;
 use producers::Producers;
 use schemas::Schemas;
+use sessions::SessionCaches;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use styles::TopicStyles;
 use tokio::sync::OnceCell;
+use workers::ViewWorkers;
 
 /// Threads that parse schemas, check values and decode large ones.
 const PARSERS: usize = 2;
@@ -59,6 +66,8 @@ pub(crate) struct Service {
     pub(crate) parsers: Parsers,
     pub(crate) memory: Memory,
     pub(crate) sql_gate: QueryGate,
+    pub(crate) workers: ViewWorkers,
+    sql_caches: SessionCaches,
     anonymous: OnceCell<Arc<User>>,
     /// Whether the cluster has an authorizer, and when it was asked. A leaf lock.
     authorizer: Mutex<Option<(bool, Monotonic)>>,
@@ -68,6 +77,8 @@ impl Service {
     pub(crate) fn new(host: &Host, config: &RestConfig, stored: Option<StoredUsers>) -> Result<Service, String> {
         let registry = config.registry.as_ref().map(RegistryClient::new).transpose().map_err(|fault| fault.0)?;
         let cache = registry.map(|client| Arc::new(SchemaCache::new(host, client)));
+        let workers = ViewWorkers::default();
+        workers.name(&config.options.worker_urls, &config.given, Box::new(|| true))?;
         Ok(Service {
             host: host.clone(),
             config: config.clone(),
@@ -82,6 +93,8 @@ impl Service {
             parsers: Parsers::new(host, PARSERS),
             memory: Memory::new(),
             sql_gate: QueryGate::new("proxy-sql", QUERIES_MAX, QUERY_WAIT_MAX),
+            workers,
+            sql_caches: SessionCaches::default(),
             anonymous: OnceCell::new(),
             authorizer: Mutex::default(),
         })
@@ -95,11 +108,19 @@ impl Service {
         peer: IpAddr,
     ) -> Result<Arc<User>, RestError> {
         Ok(match requirement {
-            LoginRequirement::Nothing => {
-                self.anonymous.get_or_try_init(|| Box::pin(self.logins.anonymous())).await?.clone()
-            }
+            LoginRequirement::Nothing => self.anonymous_user().await?,
             LoginRequirement::Login => Box::pin(self.logins.of_header(authorization, peer)).await?,
         })
+    }
+
+    pub(crate) async fn anonymous_user(&self) -> Result<Arc<User>, LoginError> {
+        self.anonymous.get_or_try_init(|| Box::pin(self.logins.anonymous())).await.cloned()
+    }
+
+    /// Returns what a listener demands of its clients.
+    pub(crate) fn requirement(&self, listener: &Origin) -> Result<LoginRequirement, String> {
+        let is_open = self.config.options.serves_anonymous && self.logins.is_unrestricted();
+        if is_open { Ok(LoginRequirement::Nothing) } else { self.logins.requirement(listener) }
     }
 
     /// Returns whether ACLs hold in the cluster.
