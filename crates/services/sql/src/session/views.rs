@@ -8,6 +8,7 @@ use crate::define::Definition;
 use crate::error::{Checked, SqlError, UnknownName};
 use crate::expression::NameUses;
 use crate::stored::{StoredQuery, ViewDefinition, ViewStatus};
+use std::fmt::Display;
 use std::time::Duration;
 
 /// For so long after a new config, the status of a task may still be that of the last one.
@@ -40,7 +41,11 @@ impl SqlSession {
             {
                 return Ok(true);
             }
-            let task = self.connect.state(&query.name)?;
+            // The connector has the new query, so the statement must not be taken back for an outage of Connect.
+            let unknown = |why: &dyn Display| Some(format!("It is unknown whether the view has its rows yet: {why}."));
+            let Ok(task) = self.connect.state(&query.name).map_err(|why| obstacle = unknown(&why)) else {
+                return Ok(true);
+            };
             obstacle = match (&*task.state, status) {
                 ("FAILED", _) if is_new => return Err(SqlError::new(format!("the view cannot run: {}", task.trace))),
                 ("FAILED", _) if clock.monotonic() >= stale_until => {
@@ -49,9 +54,7 @@ impl SqlSession {
                 ("PAUSED" | "STOPPED", _) => {
                     Some("The view is paused. It keeps its rows until you RESUME it.".to_owned())
                 }
-                ("RUNNING", Err(ProgressError::Request(why))) => {
-                    Some(format!("It is unknown whether the view has its rows yet: {why}."))
-                }
+                ("RUNNING", Err(ProgressError::Request(why))) => unknown(&why),
                 _ => None,
             };
             Ok(obstacle.is_some())

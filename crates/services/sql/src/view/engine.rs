@@ -4,7 +4,7 @@ use super::operators::{
     Downstream, InputRecord, KeyedScan, OperatorNode, Publication, StepEnd, StepRules, ViewOperator, run_at,
 };
 use super::plan::ViewPlan;
-use super::repair::ResultRepair;
+use super::repair::{TopicReader, adopt_topic, mend_topic};
 use super::result::{ResultLayout, ResultRows};
 use super::state::{StateCursor, StateMap, ViewState, ViewStore};
 use crate::catalog::Relation;
@@ -66,11 +66,6 @@ impl<S: ViewStore + 'static> ViewRows<S> {
         self.0.write_last_commit()
     }
 
-    /// Returns whether the state lacks the published records, because they follow from its groups.
-    pub(crate) fn derives_result(&mut self) -> Done<bool> {
-        self.0.get(StateMap::DERIVED.prefix()).map(|mark| mark.is_some())
-    }
-
     /// Has the next commit write the present value of a key.
     pub(crate) fn rewrite(&mut self, key: &[u8]) -> Done {
         self.0.rewrite(key)
@@ -93,8 +88,19 @@ impl<S: ViewStore + 'static> ViewRows<S> {
         }
     }
 
-    pub(crate) fn repair(&mut self) -> ResultRepair<'_> {
-        ResultRepair::new(&mut self.0)
+    /// Takes the rows of the topic for those that a new computation has to replace.
+    pub(crate) fn adopt_topic(&mut self, read: TopicReader<'_>) -> Done {
+        adopt_topic(read, &mut self.0)
+    }
+
+    /// Mends a topic that differs from the state. Returns false if that takes a new publication, because the result is derived.
+    pub(crate) fn repair_topic(&mut self, read: TopicReader<'_>) -> Done<bool> {
+        if self.0.get(StateMap::DERIVED.prefix())?.is_some() {
+            return adopt_topic(read, &mut self.0).map(|()| false);
+        }
+        let records = mend_topic(read, &mut self.0)?;
+        tracing::info!(records, "the view has compared its topic with its state, and has written the differences");
+        Ok(true)
     }
 
     pub(crate) fn failed(&mut self) -> Done<FailedRows> {
@@ -214,7 +220,7 @@ impl<S: ViewStore + 'static> ViewEngine<S> {
         if self.layout == ResultLayout::Derived && publication == Publication::Replacement {
             self.settle(is_caught_up, Publication::Nothing)?;
             self.each_operator(|operator, out| operator.withdraw_result(out))?;
-            self.each_operator(|operator, out| operator.derive_result(out))?;
+            self.each_operator(|operator, out| operator.emit_result(out))?;
         }
         self.each_operator(|operator, out| operator.flush(StepEnd { is_caught_up, publication }, out))
     }

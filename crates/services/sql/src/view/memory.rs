@@ -2,7 +2,7 @@
 
 use super::engine::{ViewEngine, ViewRows};
 use super::operators::{InputRecord, Publication, ViewClock};
-use super::state::{RowChange, StateRow, ViewStore};
+use super::state::{RowChange, StateRow, UnwrittenRows, ViewStore};
 use crate::bare::FetchedRecord;
 use crate::types::Computed;
 use ottla_connector::Done;
@@ -81,9 +81,9 @@ impl ViewStore for MemoryStore {
         Ok(())
     }
 
-    fn write(&mut self, rows: &[RowChange<'_>]) -> Done {
-        assert!(rows.is_sorted_by(|(left, _), (right, _)| left < right));
-        rows.iter().for_each(|change| apply(*change, &mut self.files));
+    fn write(&mut self, rows: &UnwrittenRows<'_>) -> Done {
+        assert!(rows.iter().is_sorted_by(|(left, _), (right, _)| left < right));
+        rows.iter().for_each(|change| apply(change, &mut self.files));
         assert!(self.files == self.changelog, "the files differ from the changelog");
         Ok(())
     }
@@ -120,20 +120,16 @@ fn restored(store: MemoryStore) -> ViewRows<MemoryStore> {
     ViewRows::new(MemoryStore { files: store.changelog.clone(), ..store })
 }
 
-/// Makes the state and the topic agree, as a start does. Returns whether the topic has the rows of the state afterwards.
-fn repair(rows: &mut ViewRows<MemoryStore>) -> Done<bool> {
-    let is_derived = rows.derives_result()?;
-    let topic = rows.store().topic.clone();
-    let mut repair = rows.repair();
-    topic.iter().try_for_each(|(key, value)| repair.add(key, Some(value)))?;
-    if is_derived { repair.adopt().map(|()| false) } else { repair.mend().map(|_| true) }
+fn reader_of(topic: SortedRows) -> impl FnMut(&mut dyn FnMut(RowChange<'_>) -> Done) -> Done {
+    move |take| topic.iter().try_for_each(|(key, value)| take((key, Some(value))))
 }
 
 impl MemoryView {
     /// Begins a new computation. Of the state, only the rows that were published stay.
     pub(crate) fn begin(store: MemoryStore, now_ms: i64, engine: EngineMaker<'_>) -> Done<MemoryView> {
+        let mut topic = reader_of(store.topic.clone());
         let mut rows = restored(store);
-        repair(&mut rows)?;
+        rows.adopt_topic(&mut topic)?;
         let mut next = None;
         while let Some(key) = rows.delete_computation(next)? {
             commit(&mut rows)?;
@@ -186,7 +182,8 @@ impl MemoryView {
     /// Mends the topic after another writer has changed it.
     #[cfg(test)]
     pub(crate) fn repair(&mut self) -> Done {
-        self.is_published &= repair(&mut self.engine.rows)?;
+        let mut topic = reader_of(self.engine.rows.store().topic.clone());
+        self.is_published &= self.engine.rows.repair_topic(&mut topic)?;
         self.engine.rows.store().published.clear();
         commit(&mut self.engine.rows)
     }

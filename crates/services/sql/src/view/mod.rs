@@ -24,4 +24,4 @@ pub(crate) use operators::{InputRecord, Publication, ViewClock};
 pub(crate) use plan::{PackedPlan, StoredPlan, ViewPlan, text_signature};
 #[cfg(test)]
 pub(crate) use planted::ViewBug;
-pub(crate) use state::{RowChange, StateRow, ViewStore};
+pub(crate) use state::{RowChange, StateRow, UnwrittenRows, ViewStore};

@@ -39,10 +39,17 @@ pub(super) struct ResultRows {
     /// For each key, the values that have come (true) or left (false) since the topic got it. A new value may come before the
     /// old one leaves, but at the end of a step at most one remains.
     unpublished: DeferredMap,
-    /// Whether the rows of a derived result are written at once, because the topic is empty.
-    fills_topic: bool,
+    /// It is set while all rows of a derived result come.
+    replacing: Option<ReplacedRows>,
     /// The last record, whose memory the next one takes.
     spare: WrittenRecord,
+}
+
+/// What the topic has before a derived result replaces it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ReplacedRows {
+    None,
+    Published,
 }
 
 enum ResultKey {
@@ -106,7 +113,7 @@ impl ResultRows {
             key,
             layout,
             unpublished: DeferredMap::new(StateMap::UNPUBLISHED),
-            fills_topic: false,
+            replacing: None,
             spare: WrittenRecord::default(),
         })
     }
@@ -137,8 +144,10 @@ impl ResultRows {
             return out.fail(&bad(format!("its key has more than {KEY_BYTES_MAX} bytes")), weight);
         } else if value.len() > VALUE_BYTES_MAX {
             return out.fail(&bad(format!("it has more than {VALUE_BYTES_MAX} bytes")), weight);
-        } else if self.fills_topic {
+        } else if self.replacing == Some(ReplacedRows::None) {
             publish_derived(key, false, Some(value), out.state)?;
+        } else if self.replacing.is_some() && out.state.get(&published_key(key))? == Some(value) {
+            out.state.set(&published_key(key), None)?;
         } else if self.is_growing(out.state)? {
             publish_copied(key, Some(value), out.state)?;
         } else {
@@ -241,7 +250,7 @@ impl ViewOperator for ResultRows {
             Publication::Replacement if !self.is_growing(out.state)? => self.delete_earlier_rows(out.state)?,
             Publication::Replacement | Publication::Changes => {}
         }
-        self.fills_topic = false;
+        self.replacing = None;
         if self.layout == ResultLayout::Growing {
             out.state.set(StateMap::GROWING.prefix(), Some(&[]))?;
         }
@@ -255,7 +264,8 @@ impl ViewOperator for ResultRows {
         while let Some((key, _)) = oversized.next(out.state)? {
             forget_oversized(&key[prefix.len()..], out.state)?;
         }
-        self.fills_topic = !has_published_rows(out.state)?;
+        self.replacing =
+            Some(if has_published_rows(out.state)? { ReplacedRows::Published } else { ReplacedRows::None });
         Ok(())
     }
 

@@ -9,7 +9,7 @@ use crate::catalog::Relation;
 use crate::formats::SchemaStore;
 use crate::settings::TOLERANCE;
 use crate::stored::query::StoredQuery;
-use crate::view::{PROGRESS_KEY, ViewClock, ViewEngine, ViewRows};
+use crate::view::{PROGRESS_KEY, RowChange, ViewClock, ViewEngine, ViewRows};
 use ottla_client::admin::{Configs, TopicDescription};
 use ottla_client::{Offsets, Topic, TopicPartition};
 use ottla_connector::{Done, Fault};
@@ -60,10 +60,16 @@ impl ViewRecovery<'_> {
         if last.as_ref().is_some_and(|last| last.changelog_id == own.changelog_id && last.result_id != own.result_id) {
             self.prepare_new_result(&own)?;
         }
-        // A new computation writes only the differences, so it needs the published rows.
-        let lacks_published = !is_resumed && rows.derives_result()?;
-        if lacks_published || !self.has_whole_result(last.as_ref(), &own, &progress)? {
-            self.repair_result(last.is_some(), &own, &mut rows, &mut progress)?;
+        let read = &mut |take: &mut dyn FnMut(RowChange<'_>) -> Done| {
+            own.result.iter().try_for_each(|(place, log)| {
+                self.cluster
+                    .read(place, log.clone(), |record| record.key.map_or(Ok(()), |key| take((key, record.value))))
+            })
+        };
+        if !is_resumed {
+            rows.adopt_topic(read)?;
+        } else if !self.has_whole_result(last.as_ref(), &own, &progress)? {
+            progress.status.is_published &= rows.repair_topic(read)?;
         }
         progress.result_ends = own.result.values().map(|log| log.end).collect();
         progress.result_id.clone_from(&own.result_id);
@@ -231,29 +237,6 @@ impl ViewRecovery<'_> {
             })?;
         }
         Ok(agrees)
-    }
-
-    /// Mends the topic from the state. If the state lacks the published rows, the next publication replaces those of the topic.
-    fn repair_result(
-        &self,
-        has_state: bool,
-        own: &OwnTopics,
-        rows: &mut ViewRows<DurableStore>,
-        progress: &mut ViewProgress,
-    ) -> Done {
-        let has_published_rows = has_state && !rows.derives_result()?;
-        let mut repair = rows.repair();
-        for (place, log) in &own.result {
-            self.cluster
-                .read(place, log.clone(), |record| record.key.map_or(Ok(()), |key| repair.add(key, record.value)))?;
-        }
-        if !has_published_rows {
-            progress.status.is_published = false;
-            return repair.adopt();
-        }
-        let records = repair.mend()?;
-        tracing::info!(records, "the view has compared its topic with its state, and has written the differences");
-        Ok(())
     }
 
     /// Deletes the state of the last computation in as many commits as that takes, and the offsets of topics that only it has read.

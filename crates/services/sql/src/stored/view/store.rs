@@ -3,7 +3,7 @@
 use super::cluster::ViewCluster;
 use super::progress::ViewProgress;
 use crate::catalog::Relation;
-use crate::view::{PROGRESS_KEY, RowChange, StateRow, ViewRows, ViewStore};
+use crate::view::{PROGRESS_KEY, RowChange, StateRow, UnwrittenRows, ViewRows, ViewStore};
 use ottla_client::{
     Committed, Delivery, GroupMember, NewRecord, Outcome, Record, Renewing, TopicPartition, partition_of_key,
 };
@@ -254,10 +254,10 @@ impl ViewStore for DurableStore {
         self.send_changes(changes).map(drop)
     }
 
-    fn write(&mut self, rows: &[RowChange<'_>]) -> Done {
+    fn write(&mut self, rows: &UnwrittenRows<'_>) -> Done {
         let progress = self.last_commit.as_ref().map(|(progress, _)| (PROGRESS_KEY, Some(&progress[..])));
         let offset = self.last_commit.as_ref().map(|(_, offset)| *offset);
-        self.local.write_sorted(progress.into_iter().chain(rows.iter().copied()), offset)?;
+        self.local.write_sorted(progress.into_iter().chain(rows.iter()), offset)?;
         self.files = if offset.is_some() { FileProgress::Current } else { FileProgress::Spilled };
         Ok(())
     }

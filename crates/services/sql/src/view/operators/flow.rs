@@ -105,7 +105,7 @@ pub(in crate::view) trait ViewOperator {
     }
 
     /// Passes on all its rows, if it holds the result.
-    fn derive_result(&mut self, _out: &mut Downstream<'_>) -> Done {
+    fn emit_result(&mut self, _out: &mut Downstream<'_>) -> Done {
         Ok(())
     }
 

@@ -28,10 +28,17 @@ const ACCUMULATOR_BYTES: usize = 64;
 pub(in crate::view) struct GroupRole {
     /// The column with a [`PartialGroup`], which stands for the rows and the operands of the aggregates.
     pub(in crate::view) partials_at: Option<usize>,
-    /// Whether each group is passed on as its keys and a [`PartialGroup`].
-    pub(in crate::view) gives_partials: bool,
-    /// Whether only operators without state follow, so that the result of the view can be derived from these groups.
-    pub(in crate::view) holds_result: bool,
+    pub(in crate::view) output: GroupOutput,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
+pub(in crate::view) enum GroupOutput {
+    #[default]
+    Rows,
+    /// Each group is passed on as its keys and a [`PartialGroup`].
+    Partials,
+    /// Only operators without state follow, so the result of the view can be derived from these groups.
+    ViewResult,
 }
 
 pub(in crate::view) struct GroupOperator {
@@ -69,6 +76,14 @@ struct GroupInput<'a> {
 }
 
 impl GroupRole {
+    pub(in crate::view) fn gives_partials(self) -> bool {
+        self.output == GroupOutput::Partials
+    }
+
+    pub(in crate::view) fn holds_result(self) -> bool {
+        self.output == GroupOutput::ViewResult
+    }
+
     pub(in crate::view) fn is_plain(&self) -> bool {
         *self == GroupRole::default()
     }
@@ -88,12 +103,12 @@ impl GroupOperator {
         let types = grouping.keys.iter().map(|key| key.of.clone()).collect();
         let keys = grouping.keys.clone();
         let rule = GroupRule { keys, types, aggregates, levels, total, map, keeps_order, role: GroupRole::default() };
-        let (touched, operands, name, read) = Default::default();
-        GroupOperator { rule, touched, bytes: 0, operands, name, read }
+        let touched = TouchedGroups::default();
+        GroupOperator { rule, touched, bytes: 0, operands: Vec::new(), name: Vec::new(), read: Vec::new() }
     }
 
     pub(in crate::view) fn with_role(mut self, role: GroupRole) -> GroupOperator {
-        self.rule.total.take_if(|_| role.gives_partials);
+        self.rule.total.take_if(|_| role.gives_partials());
         self.rule.role = role;
         self
     }
@@ -114,7 +129,7 @@ impl GroupOperator {
         let is_stored = stored.is_some();
         let entry = stored.unwrap_or_else(|| vec![Value::Struct(key.to_vec()), Value::Int64(0)]);
         let (mut group, mut rows) = rule.read_entry(entry, read).ok_or_else(damaged)?;
-        if is_stored && rule.role.holds_result && rule.passes_on(out)? {
+        if is_stored && rule.role.holds_result() && rule.passes_on(out)? {
             group.shown = rule.results(&group.key, &GroupTotals { name, rows: &mut rows, accumulators: read }, out)?;
             *bytes += group.shown.size();
         }
@@ -151,7 +166,7 @@ impl GroupRule {
 
     /// Returns whether the later operators have the rows of the groups.
     fn passes_on(&self, out: &mut Downstream<'_>) -> Done<bool> {
-        Ok(!self.role.holds_result || out.state.get(StateMap::DERIVED.prefix())?.is_some())
+        Ok(!self.role.holds_result() || out.state.get(StateMap::DERIVED.prefix())?.is_some())
     }
 
     fn add(&self, totals: GroupTotals<'_>, input: GroupInput<'_>, out: &mut Downstream<'_>) -> Done {
@@ -177,7 +192,7 @@ impl GroupRule {
         let level = behind_keys.and_then(|level| self.levels.get(level.as_i64()? as usize));
         for (at, (aggregate, accumulator)) in self.aggregates.iter().zip(&*totals.accumulators).enumerate() {
             let mark = level.and_then(|kept| aggregate.subtotal_mark(&self.keys, kept));
-            if let Some(known) = mark.or_else(|| self.role.gives_partials.then(|| accumulator.sums()).flatten()) {
+            if let Some(known) = mark.or_else(|| self.role.gives_partials().then(|| accumulator.sums()).flatten()) {
                 results.push(known);
                 continue;
             }
@@ -187,7 +202,7 @@ impl GroupRule {
                 Err(why) => return Ok(Value::String(format!("{}: {why}", aggregate.name()))),
             }
         }
-        if self.role.gives_partials {
+        if self.role.gives_partials() {
             let failure = behind_keys.and_then(Value::as_str);
             results = vec![PartialGroup { rows: *totals.rows, failure, states: &results }.value()];
         }
@@ -219,7 +234,7 @@ impl GroupRule {
         let GroupDescription { key, shown } = group;
         let exists = *totals.rows > 0 || self.total.as_ref() == Some(&key) || ViewBug::EmptyGroup.is_planted();
         let new = if exists && passes_on { self.results(&key, &totals, out)? } else { Value::Null };
-        let stored = if self.role.holds_result { Value::Null } else { new.clone() };
+        let stored = if self.role.holds_result() { Value::Null } else { new.clone() };
         if new != shown {
             self.emit(totals.name, &key, shown, -1, out)?;
             self.emit(totals.name, &key, new, 1, out)?;
@@ -270,7 +285,7 @@ impl ViewOperator for GroupOperator {
         }
         match failure {
             // A row fails only if it finds a partner in the join behind this operator.
-            Some(why) if self.rule.role.gives_partials => {
+            Some(why) if self.rule.role.gives_partials() => {
                 self.add(&[key, &[Value::String(why.0)]].concat(), GroupInput { operands: None, ..input }, out)?;
             }
             Some(why) => out.fail(&why, input.rows)?,
@@ -298,12 +313,12 @@ impl ViewOperator for GroupOperator {
     }
 
     fn withdraw_result(&mut self, out: &mut Downstream<'_>) -> Done {
-        let is_shown = self.rule.role.holds_result && self.rule.passes_on(out)?;
+        let is_shown = self.rule.role.holds_result() && self.rule.passes_on(out)?;
         if is_shown && !ViewBug::RepeatedResult.is_planted() { self.rule.emit_all(-1, out) } else { Ok(()) }
     }
 
-    fn derive_result(&mut self, out: &mut Downstream<'_>) -> Done {
-        if !self.rule.role.holds_result {
+    fn emit_result(&mut self, out: &mut Downstream<'_>) -> Done {
+        if !self.rule.role.holds_result() {
             return Ok(());
         }
         out.state.set(StateMap::DERIVED.prefix(), Some(&[]))?;

@@ -23,7 +23,7 @@ pub(super) use changes::ChangeScan;
 pub(super) use clock::{ClockOperator, ClockWatch};
 pub(super) use flow::{Downstream, KeyedScan, OperatorNode, StepEnd, StepRules, ViewOperator, count_failure, run_at};
 pub(crate) use flow::{InputRecord, Publication, ViewClock};
-pub(super) use groups::{GroupOperator, GroupRole};
+pub(super) use groups::{GroupOperator, GroupOutput, GroupRole};
 pub(super) use joins::JoinOperator;
 pub(super) use lookups::LookupOperator;
 pub(super) use over::OverOperator;

@@ -5,6 +5,7 @@ use super::stored::{OPERATORS_MAX, PlanNode, PlanOperator};
 use crate::error::{Checked, SqlError};
 use crate::expression::SubqueryResult;
 use crate::finite::RowOperator;
+use crate::view::operators::GroupOutput;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -48,7 +49,7 @@ impl<'a> OperatorGraph<'a> {
     }
 
     /// Lets the groups behind the last operator stand for the published rows, if no operator with state lies between.
-    pub(super) fn derive_result(&mut self, mut node: usize) {
+    pub(super) fn mark_last_groups(&mut self, mut node: usize) {
         loop {
             let PlanNode { operator, inputs } = &mut self.nodes[node];
             match operator {
@@ -56,7 +57,7 @@ impl<'a> OperatorGraph<'a> {
                     node = inputs[0]
                 }
                 PlanOperator::Group { role, .. } => {
-                    role.holds_result = true;
+                    role.output = GroupOutput::ViewResult;
                     return;
                 }
                 _ => return,

@@ -11,7 +11,7 @@ use super::stored::PlanOperator;
 use crate::error::Checked;
 use crate::expression::Expression;
 use crate::finite::{HashJoin, RowOperator, RowStep};
-use crate::view::operators::{GroupRole, ViewAggregate};
+use crate::view::operators::{GroupOutput, GroupRole, ViewAggregate};
 use std::ops::Range;
 
 #[derive(Clone, Default)]
@@ -55,7 +55,7 @@ impl<'a> OperatorGraph<'a> {
 
     fn add_group(&mut self, rows: &PlannedRows, request: GroupRequest) -> Checked<PlannedRows> {
         let GroupRequest { keys, aggregates, rollup, role, keeps_order } = request;
-        let mut label = if role.gives_partials { "group before the join" } else { "group" }.to_owned();
+        let mut label = if role.gives_partials() { "group before the join" } else { "group" }.to_owned();
         label += ": keeps each group";
         let planned = aggregates.iter().map(|call| ViewAggregate::new(call.clone(), rows.retracts));
         for aggregate in planned.filter(ViewAggregate::keeps_rows) {
@@ -65,12 +65,12 @@ impl<'a> OperatorGraph<'a> {
         }
         let sources = Vec::from_iter(keys.iter().map(column_of));
         // Failed rows are a further partial group with the same keys.
-        let unique = if rollup.is_empty() && !role.gives_partials {
+        let unique = if rollup.is_empty() && !role.gives_partials() {
             rows.keys.moved(&sources).and(Some((0..keys.len()).collect()))
         } else {
             UniqueKeys::default()
         };
-        let width = keys.len() + if role.gives_partials { 1 } else { aggregates.len() };
+        let width = keys.len() + if role.gives_partials() { 1 } else { aggregates.len() };
         let operator = PlanOperator::Group { keys, aggregates, rollup, retracts: rows.retracts, keeps_order, role };
         let node = self.add(operator, &[rows], label)?;
         Ok(PlannedRows { node, width, retracts: true, growing: Default::default(), keys: unique })
@@ -113,7 +113,7 @@ impl<'a> OperatorGraph<'a> {
         let (own, other) = (join.sides()[side].clone(), join.sides()[1 - side].clone());
         let is_own = |key: &Expression| !key.is_within(&other);
         let mut below =
-            GroupRequest { role: GroupRole { gives_partials: true, ..GroupRole::default() }, ..above.clone() };
+            GroupRequest { role: GroupRole { output: GroupOutput::Partials, ..GroupRole::default() }, ..above.clone() };
         below.keeps_order = false;
         below.keys.retain(is_own);
         below.expressions().for_each(|expression| expression.move_columns(&|at| at - own.start));

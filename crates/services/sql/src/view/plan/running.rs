@@ -44,7 +44,7 @@ impl ViewPlan {
         let mut scans: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         let mut captured_topics: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         let holds_result =
-            |node: &PlanNode| matches!(node.operator, PlanOperator::Group { role, .. } if role.holds_result);
+            |node: &PlanNode| matches!(node.operator, PlanOperator::Group { role, .. } if role.holds_result());
         let layout = match only_grows {
             true => ResultLayout::Growing,
             false if planned.iter().any(holds_result) => ResultLayout::Derived,

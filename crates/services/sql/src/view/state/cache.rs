@@ -19,6 +19,9 @@ const ROW_BYTES: usize = 48;
 /// The memory of a key in a set or in a sorted map, beside its bytes.
 const KEY_BYTES: usize = 56;
 
+/// The further memory of a key while a sorted map is built.
+const SORTING_BYTES: usize = 40;
+
 /// A key with its value. None deletes the key.
 pub(crate) type RowChange<'a> = (&'a [u8], Option<&'a [u8]>);
 
@@ -41,6 +44,12 @@ pub(super) struct RowCache {
     /// The prefixes all of whose rows are in the cache.
     complete: HashSet<Box<[u8]>>,
     bytes: usize,
+}
+
+/// The rows that the files lack.
+pub(crate) struct UnwrittenRows<'a> {
+    cache: &'a RowCache,
+    slots: Vec<CacheSlot>,
 }
 
 struct CachedRow {
@@ -82,8 +91,19 @@ impl CachedRow {
         self.is(HAS_VALUE).then(|| &self.bytes[self.key_bytes.into()..])
     }
 
+    fn has_value_in(&self, map: StateMap) -> bool {
+        self.is(HAS_VALUE) && self.key().starts_with(map.prefix())
+    }
+
     fn is(&self, flag: u8) -> bool {
         self.flags & flag != 0
+    }
+}
+
+impl UnwrittenRows<'_> {
+    /// Returns them in the order of their keys.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = RowChange<'_>> + Clone {
+        self.slots.iter().map(|slot| (self.cache.row(*slot).key(), self.cache.value(*slot)))
     }
 }
 
@@ -186,6 +206,15 @@ impl RowCache {
         }
     }
 
+    /// Returns the memory that the next [`RowCache::range`] of a map takes.
+    pub(super) fn sorting_bytes(&self, map: StateMap) -> usize {
+        if self.orders.contains_key(&map) {
+            return 0;
+        }
+        let rows = self.rows.iter().filter(|row| row.has_value_in(map));
+        rows.map(|row| KEY_BYTES + SORTING_BYTES + row.key().len()).sum()
+    }
+
     /// Returns the rows with a value between two keys of a map, in their order.
     pub(super) fn range<'a>(
         &'a mut self,
@@ -197,7 +226,7 @@ impl RowCache {
         let order = orders.entry(map).or_insert_with(|| {
             let row = |slot: CacheSlot| &rows[slot.0 as usize];
             let slots = (0..rows.len() as u32).map(CacheSlot);
-            let slots = slots.filter(|slot| row(*slot).is(HAS_VALUE) && row(*slot).key().starts_with(map.prefix()));
+            let slots = slots.filter(|slot| row(*slot).has_value_in(map));
             let keys = sorted_by_key(slots, |slot| row(slot).key()).into_iter().map(|slot| (row(slot).key(), slot));
             keys.inspect(|(key, _)| *bytes += KEY_BYTES + key.len()).map(|(key, slot)| (key.into(), slot)).collect()
         });
@@ -252,12 +281,11 @@ impl RowCache {
         }
     }
 
-    /// Returns the rows that the files lack, in the order of their keys. The changelog must have all rows.
-    pub(super) fn unwritten(&self) -> Vec<RowChange<'_>> {
+    /// The changelog must have all rows.
+    pub(super) fn unwritten(&self) -> UnwrittenRows<'_> {
         assert!(self.committed.is_empty(), "the files are never ahead of the changelog");
         let slots = self.unwritten.iter().copied().filter(|slot| self.row(*slot).is(HAS_VALUE | IS_IN_FILES));
-        let rows = sorted_by_key(slots, |slot| self.row(slot).key()).into_iter().map(|slot| self.row(slot));
-        rows.map(|row| (row.key(), row.value())).collect()
+        UnwrittenRows { cache: self, slots: sorted_by_key(slots, |slot| self.row(slot).key()) }
     }
 
     /// Notes that the files have all rows.

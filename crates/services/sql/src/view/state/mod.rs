@@ -10,7 +10,7 @@ mod sorting;
 mod store;
 
 pub(super) use bag::{BagEntry, RowBag, WeightedRow};
-pub(crate) use cache::RowChange;
+pub(crate) use cache::{RowChange, UnwrittenRows};
 pub(super) use cursor::StateCursor;
 pub(super) use deferred::DeferredMap;
 pub(super) use keys::{StateMap, digest, grouped, grouped_by_time, sorted, write_grouped};

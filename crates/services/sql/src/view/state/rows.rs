@@ -19,8 +19,10 @@ pub(in crate::view) struct ViewState<S: ?Sized = dyn ViewStore> {
     cache: RowCache,
     /// The maps of which the files have been found to have rows, since the cache was emptied.
     in_files: HashSet<StateMap>,
-    /// One of [`PARTS`]. It is read anew after each commit, because other views share the budget.
+    /// One of [`PARTS`]. It changes with the memory of the other views that share the budget.
     part_bytes: usize,
+    /// The size of the cache that those views know of.
+    reported_bytes: usize,
     /// Memory in which values are encoded.
     encoded: Vec<u8>,
     pub(in crate::view) store: S,
@@ -45,6 +47,7 @@ impl<S: ViewStore> ViewState<S> {
             cache: RowCache::default(),
             in_files: HashSet::default(),
             part_bytes: store.bytes_max(0) / PARTS,
+            reported_bytes: 0,
             encoded: Vec::new(),
             store,
         }
@@ -62,8 +65,8 @@ impl<S: ViewStore + ?Sized> ViewState<S> {
         self.cache.bytes() + bytes > CACHE_PARTS * self.part_bytes
     }
 
-    /// Returns whether the cache has all rows of a map.
-    fn has_whole(&mut self, map: StateMap) -> Done<bool> {
+    /// Finds out whether the cache has all rows of a map.
+    fn probe_map(&mut self, map: StateMap) -> Done<bool> {
         if self.cache.is_complete(map.prefix()) || self.in_files.contains(&map) {
             return Ok(!self.in_files.contains(&map));
         }
@@ -76,16 +79,24 @@ impl<S: ViewStore + ?Sized> ViewState<S> {
         Ok(is_empty)
     }
 
-    fn make_room(&mut self) -> Done {
-        if self.lacks_room_for(0) { self.empty_cache() } else { Ok(()) }
+    fn report_memory(&mut self) {
+        self.reported_bytes = self.cache.bytes();
+        self.part_bytes = self.store.bytes_max(self.reported_bytes) / PARTS;
+    }
+
+    fn make_room_for(&mut self, bytes: usize) -> Done {
+        if self.cache.bytes() > self.reported_bytes + self.part_bytes / PARTS {
+            self.report_memory();
+        }
+        if self.lacks_room_for(bytes) { self.empty_cache() } else { Ok(()) }
     }
 
     fn slot(&mut self, key: &[u8]) -> Done<CacheSlot> {
-        self.make_room()?;
+        self.make_room_for(0)?;
         if let Some(slot) = self.cache.find(key) {
             return Ok(slot);
         }
-        let is_new = self.has_whole(StateMap::of_key(key).ok_or_else(damaged)?)?;
+        let is_new = self.probe_map(StateMap::of_key(key).ok_or_else(damaged)?)?;
         let value = if is_new { None } else { self.store.get(key)? };
         self.cache.load(key, value.as_deref()).ok_or_else(damaged)
     }
@@ -131,11 +142,11 @@ impl<S: ViewStore + ?Sized> ViewState<S> {
 
     /// Returns some rows with a prefix from a key on, and the key at which further rows may follow.
     pub(super) fn page(&mut self, prefix: &[u8], from: &[u8], count: usize) -> Done<(Vec<StateRow>, Option<Vec<u8>>)> {
-        self.make_room()?;
         let map = StateMap::of_key(prefix).ok_or_else(damaged)?;
+        self.make_room_for(self.cache.sorting_bytes(map))?;
         let end = end_of(prefix);
         let behind = |rows: &[StateRow]| rows.last().map(|(key, _)| [key, &[0][..]].concat());
-        let is_cached = self.has_whole(map)? || self.cache.is_complete(prefix);
+        let is_cached = self.probe_map(map)? || self.cache.is_complete(prefix);
         let mut rows = if is_cached { Vec::new() } else { self.store.page(from, &end, count)? };
         let mut next = behind(&rows).filter(|_| rows.len() == count);
         rows.retain(|(key, _)| self.cache.find(key).is_none());
@@ -185,13 +196,13 @@ impl<S: ViewStore + ?Sized> ViewState<S> {
         }
         self.cache = RowCache::default();
         self.in_files.clear();
-        self.part_bytes = self.store.bytes_max(0) / PARTS;
+        self.report_memory();
         Ok(())
     }
 
     /// Writes files if that is due, and frees memory if the next step or another view needs it. It runs between two steps.
     pub(in crate::view) fn maintain(&mut self) -> Done {
-        self.part_bytes = self.store.bytes_max(self.cache.bytes()) / PARTS;
+        self.report_memory();
         if self.cache.bytes() > KEPT_PARTS * self.part_bytes {
             self.empty_cache()?;
         }

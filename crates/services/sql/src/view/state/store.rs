@@ -1,6 +1,6 @@
 //! What the state of a view needs from the disk and from the cluster.
 
-use super::cache::RowChange;
+use super::cache::{RowChange, UnwrittenRows};
 use ottla_connector::Done;
 
 /// A key and its value.
@@ -20,8 +20,8 @@ pub(crate) trait ViewStore {
     /// Writes changes to the changelog.
     fn log(&mut self, changes: &mut dyn Iterator<Item = RowChange<'_>>) -> Done;
 
-    /// Adds rows to the files, which then have all that the changelog has. The keys ascend.
-    fn write(&mut self, rows: &[RowChange<'_>]) -> Done;
+    /// Adds rows to the files, which then have all that the changelog has.
+    fn write(&mut self, rows: &UnwrittenRows<'_>) -> Done;
 
     /// Returns whether the files should get so many changed rows now, to keep the next start short.
     fn is_write_due(&self, rows: usize) -> bool;
