@@ -9,6 +9,7 @@ SELECT T.Customer, "t"."cents" FROM Totals t WHERE customer IN ('Bob', 'none')
 SELECT * FROM orders o JOIN totals t ON o.customer = t.customer ORDER BY o.id
 SELECT * FROM items i LEFT JOIN numbered n USING (id) ORDER BY id
 SELECT id, id, 1, 2 AS "Two", 3 AS Three FROM items ORDER BY 1
+SELECT E'shop\\.orders', 'shop.orders' ~ e'^(shop\\.orders)$'
 WITH paid AS (SELECT customer, cents FROM orders WHERE is_paid) SELECT * FROM paid UNION ALL SELECT 'x', 1 ORDER BY 1
 SELECT (SELECT max(id) FROM items), EXISTS (SELECT 1 FROM items), CASE WHEN true THEN 1 END, ARRAY[1, 2], NULL, 'a', true
 SELECT * FROM (VALUES (1, 'a'), (2, NULL)) v(n, t) ORDER BY t
@@ -73,3 +74,4 @@ SELECT floor(extract(epoch from placed::timestamptz)/3600)*3600 AS "time", avg(c
 0A000 COPY items TO STDOUT
 0A000 INSERT INTO items (id) VALUES (1)
 0A000 BEGIN ISOLATION LEVEL SERIALIZABLE
+42601 SELECT E'a\tb' || 'c'

@@ -1,7 +1,7 @@
 //! PostgreSQL's names, parameters and variables within a statement.
 
 use super::context::PgParameter;
-use crate::error::Checked;
+use crate::error::{Checked, Span};
 use crate::syntax::parser::SqlParser;
 use crate::syntax::tokens::{SqlToken, TokenKind};
 use crate::syntax::tree::{Dialect, Identifier, Select, Term, TermForm, TypeSyntax};
@@ -51,6 +51,7 @@ pub(crate) fn parameter_number(term: &Term) -> Option<usize> {
 }
 
 /// Removes `public.`, `pg_catalog.` and the collation C, which are implied, and turns `OPERATOR(~)` into `~`.
+/// Text after `E` becomes plain text if it escapes only backslashes. Any other escape is left for the parser to refuse.
 pub(in crate::syntax) fn without_schemas(tokens: Vec<SqlToken<'_>>) -> Vec<SqlToken<'_>> {
     let is_any = |token: &SqlToken<'_>, names: &[&str]| match &token.kind {
         TokenKind::Word(word) => names.iter().any(|name| name.eq_ignore_ascii_case(word)),
@@ -62,6 +63,16 @@ pub(in crate::syntax) fn without_schemas(tokens: Vec<SqlToken<'_>>) -> Vec<SqlTo
     for token in tokens {
         kept.push(token);
         match &kept[..] {
+            [
+                ..,
+                SqlToken { kind: TokenKind::Word("E" | "e"), span: mark },
+                SqlToken { kind: TokenKind::Text(text), span },
+            ] if mark.end == span.start && !text.replace(r"\\", "").contains('\\') => {
+                let (kind, span) =
+                    (TokenKind::Text(text.replace(r"\\", r"\")), Span { start: mark.start, end: span.end });
+                kept.truncate(kept.len() - 2);
+                kept.push(SqlToken { kind, span });
+            }
             // The name of a topic may have such a part too.
             [.., before, _, _] if is_any(before, &[".", "-"]) => {}
             [.., schema, dot] if is_any(schema, &["public", "pg_catalog"]) && is_any(dot, &["."]) => {
