@@ -18,10 +18,11 @@ use std::ops::Range;
 use std::sync::Arc;
 
 /// The newest hour keeps all its commits, so that a standby has a whole one, and a view can go back to an earlier one.
-const CHANGELOG_SETTINGS: [(&str, &str); 4] = [
+const CHANGELOG_SETTINGS: [(&str, &str); 5] = [
     ("cleanup.policy", "compact"),
     ("min.compaction.lag.ms", "3600000"),
     ("segment.bytes", "67108864"),
+    ("segment.ms", "3600000"),
     ("max.message.bytes", "17825792"),
 ];
 
