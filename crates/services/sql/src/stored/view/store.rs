@@ -17,6 +17,8 @@ use std::time::Duration;
 /// Records wait until they have so many bytes, and are then passed on together.
 const PORTION_BYTES: usize = 256 << 10;
 
+const BUFFERED_BYTES_MAX: usize = 2 << 20;
+
 /// Changed rows go to a file after this time if they are more than a start reads from the changelog in a moment.
 const WRITE_MANY_AFTER: Duration = Duration::from_secs(10);
 const FEW_ROWS: usize = 10_000;
@@ -47,7 +49,12 @@ pub(super) struct DurableStore {
     /// The last record of progress, and the offset behind it. It is None while the changelog has later changes.
     last_commit: Option<(Vec<u8>, i64)>,
     files: FileProgress,
+    buffered: BufferedBytes,
 }
+
+/// The keys and values that the producer has got since its last flush. Its own buffer is larger than a view's share of the budget.
+#[derive(Default)]
+struct BufferedBytes(usize);
 
 /// How far the rows on disk have the changelog.
 #[derive(Clone, Copy)]
@@ -58,6 +65,16 @@ enum FileProgress {
     },
     /// They have changes of an open transaction. A start would have to restore them in full.
     Spilled,
+}
+
+impl BufferedBytes {
+    async fn add(&mut self, bytes: usize, producer: &Renewing) {
+        self.0 += bytes;
+        if self.0 >= BUFFERED_BYTES_MAX {
+            self.0 = 0;
+            producer.flush().await;
+        }
+    }
 }
 
 impl DurableStore {
@@ -84,6 +101,7 @@ impl DurableStore {
             last_results: BTreeMap::new(),
             last_commit: None,
             files: FileProgress::Current,
+            buffered: BufferedBytes::default(),
         }
     }
 
@@ -144,6 +162,7 @@ impl DurableStore {
                 let delivery = self.producer.enqueue(record.timestamp(now_ms)).await?;
                 self.last_results.extend(delivery.map(|delivery| (partition, delivery)));
             }
+            self.buffered.add(bytes.len(), &self.producer).await;
             Done::Ok(())
         })
     }
@@ -157,6 +176,7 @@ impl DurableStore {
                 self.last_commit = None;
                 let record = NewRecord::to(&self.changelog.topic).partition(0).key(key).value(value).timestamp(now_ms);
                 last = self.producer.enqueue(record).await?;
+                self.buffered.add(key.len() + value.map_or(0, <[u8]>::len), &self.producer).await;
             }
             Done::Ok(last)
         })
