@@ -4,11 +4,11 @@ groups:
   - name: ottla
     rules:
       - alert: OttlaFinding
-        expr: max by (job, finding, severity) (ottla_health_findings) > 0
+        expr: max by (job, finding, severity, object) (ottla_health_findings) > 0
         for: 5m
         annotations:
-          summary: "The cluster has the finding {{ $labels.finding }}"
-          description: "Run ottla health, which names the object, the consequence and the next command."
+          summary: "The cluster has the finding {{ $labels.finding }} {{ $labels.object }}"
+          description: "Run ottla health, which names the consequence and the next command."
 
       - alert: KafkaNodeDown
         expr: up{job=~"(kafka|ottla).*"} == 0

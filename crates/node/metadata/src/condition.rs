@@ -6,7 +6,7 @@ mod groups;
 mod ids;
 mod saturation;
 
-pub use groups::{GROUP_LINES_MAX, GroupDesertion, ShareSkips};
+pub use groups::{GROUP_LINES_MAX, ShareSkips};
 pub use ids::{IdKind, IdMemory};
 pub use saturation::{LoadSource, SaturatedResource, Saturation};
 
@@ -69,8 +69,6 @@ lines! {
     journal_bytes: Option<i64> = "journal",
     /// The memory of each kind of ids.
     ids: Vec<IdMemory> = "ids",
-    /// The groups that it coordinates, and whose readers are missing.
-    desertions: Vec<GroupDesertion> = "deserted",
     /// The share groups that give up many records of its partitions.
     share_skips: Vec<ShareSkips> = "share-skips",
     /// The logs that it has set aside.

@@ -16,6 +16,7 @@ mod new_topic;
 pub mod own_names;
 pub mod quota;
 mod random;
+pub mod reading;
 pub mod settings;
 mod shared_map;
 pub mod survey;

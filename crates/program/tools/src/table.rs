@@ -64,9 +64,9 @@ tools! {
     Produce => terminal::produce,
     /// Run SQL on topics, and store queries that keep running.
     Sql => terminal::sql,
-    /// List, show, register, check and delete the schemas of a registry.
+    /// List, show, register, check and delete the schemas of a registry, and set their compatibility.
     Schemas => terminal::subjects,
-    /// List, apply, pause, resume, restart and delete connectors.
+    /// List, validate, apply, pause, stop, restart and delete connectors, and move their offsets.
     Connectors => terminal::connectors,
     /// Keep the address and the login of a cluster under a name, for --profile.
     Profile => terminal::profile,

@@ -26,6 +26,7 @@
       // Two quoted names without a space between them would be read as one.
       const gap = editor.value[editor.selectionStart - 1] == "`" ? ", " : ""
       editor.setRangeText(gap + name, editor.selectionStart, editor.selectionEnd, "end")
+      editor.dispatchEvent(new Event("input"))
       editor.focus()
     })
     editor.setSelectionRange(editor.value.length, editor.value.length)

@@ -1,7 +1,7 @@
 //! Facts from text, for tests. The console's tests include this file too.
 //!
 //! A line is a noun, its names, and `key=value` pairs or flags. A `disk`, `timings`, `condition` or `certificate` belongs to the
-//! broker above it, a `partition` to the topic, an `at` to the group, and a `copy` to the mirror. `timings` has a broker's text, with `;` between lines.
+//! broker above it, a `partition` to the topic, an `at` or `history` to the group, and a `copy` to the mirror. `timings` has a broker's text, with `;` between lines.
 
 use super::facts::{
     BrokerCondition, BrokerFacts, ConnectorFacts, DiskFacts, EligibleLeaders, Facts, FlowFacts, Gap, GroupFacts,
@@ -89,6 +89,10 @@ pub(crate) fn facts(text: &str) -> Facts {
             "at" => {
                 let position = position(&line, &facts);
                 Arc::make_mut(facts.groups.last_mut().unwrap()).positions.push(position);
+            }
+            "history" => {
+                let history = line.0[1..].join(" ").parse().unwrap();
+                Arc::make_mut(facts.groups.last_mut().unwrap()).history = Some(Arc::new(history));
             }
             "connector" => {
                 facts.connect.connectors.push(connector(&line));
@@ -218,6 +222,7 @@ fn group(line: &Line<'_>) -> GroupFacts {
         positions: Vec::new(),
         uncommitted: Vec::from_iter(line.text("uncommitted").map(|topic| (topic.into(), 1))),
         letters_fault: line.text("letters").map(|topic| format!("The topic {topic} does not exist.")),
+        history: None,
         delay_max_ms: line.number("delay.max"),
     }
 }
@@ -235,7 +240,6 @@ fn position(line: &Line<'_>, facts: &Facts) -> Position {
         behind_ms,
         back_off_ms: line.number("back-off").unwrap_or(0),
         rate,
-        is_dormant: line.has("dormant"),
         is_left: line.has("left"),
         is_estimated: line.has("estimated"),
         committed_at: line.number("committed").map(|ms| WallClock(NOW.0 - ms)),

@@ -9,6 +9,7 @@ mod comparison;
 mod frame;
 pub mod json;
 pub mod protobuf;
+mod reasons;
 mod rules;
 pub mod serde;
 mod source;
@@ -17,6 +18,7 @@ mod tests;
 #[doc(hidden)]
 pub mod value;
 
+pub use reasons::reasons_in_words;
 pub use rules::{Incompatibility, Policy};
 pub use source::{Format, Import, InvalidSchema};
 

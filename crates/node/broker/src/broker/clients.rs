@@ -24,12 +24,13 @@ pub(super) fn configure(cx: &RequestContext) -> Result<(), StartError> {
     cx.partitions.schemas.connect_as_configured(&cx.config.given).map_err(StartError::Registry)
 }
 
-pub(super) fn start_tasks(cx: &RequestContext) -> [Arc<dyn TaskHandle>; 4] {
+pub(super) fn start_tasks(cx: &RequestContext) -> [Arc<dyn TaskHandle>; 5] {
     let clients = &cx.partitions.clients;
     let storage = cx.partitions.storage.clone();
     let disks = move || storage.dirs().iter().map(|dir| DiskTimes::of(dir)).collect();
     [
         cx.host.tasks.spawn("memory of ids", Box::pin(cx.coordinators.clone().measure_ids())),
+        cx.host.tasks.spawn("group histories", Box::pin(cx.coordinators.clone().follow_groups())),
         cx.host.tasks.spawn("client rates", Box::pin(clients.clone().keep_rates(disks))),
         cx.host.tasks.spawn("client telemetry", Box::pin(clients.telemetry.clone().forward(cx.host.clone()))),
         cx.host.tasks.spawn("schema check", Box::pin(cx.partitions.schemas.clone().renew())),

@@ -23,7 +23,6 @@ impl Coordinators {
             self.ids.set_measured(IdKind::Groups, groups);
             let transactions = self.transactions.memory_bytes().await;
             self.ids.set_measured(IdKind::TransactionalIds, transactions);
-            self.sample_presence().await;
             let intervals = 1 + (groups + transactions) / BYTES_PER_INTERVAL;
             self.host.within(MEASURE_INTERVAL * intervals as u32, self.ids.grown.notified()).await;
         }

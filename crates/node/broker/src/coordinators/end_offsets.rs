@@ -12,15 +12,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The replica id of a client.
 const CLIENT: i32 = -1;
+/// The timestamps that select an end in ListOffsets.
+const EARLIEST: i64 = -2;
+const LATEST: i64 = -1;
 
 type Partition = (Uuid, i32);
 type Ends = BTreeMap<Partition, Result<i64, ErrorCode>>;
 
-/// An end of a log, with the timestamp that selects it in ListOffsets.
-#[derive(Clone, Copy)]
+/// An end of a log.
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum End {
-    Start = -2,
-    HighWatermark = -1,
+    Start,
+    /// The last stable offset.
+    Stable,
+    HighWatermark,
 }
 
 impl Coordinators {
@@ -66,7 +71,8 @@ impl Coordinators {
         match end {
             End::Start => Ok(partition.view().start().0),
             End::HighWatermark if partition.knows_committed() => Ok(partition.watermark().0),
-            End::HighWatermark => Err(ErrorCode::OFFSET_NOT_AVAILABLE),
+            End::Stable if partition.knows_committed() => Ok(partition.stable().0),
+            End::Stable | End::HighWatermark => Err(ErrorCode::OFFSET_NOT_AVAILABLE),
         }
     }
 
@@ -96,12 +102,18 @@ impl Coordinators {
 fn request<'a>(image: &'a Image, partitions: &[Partition], end: End) -> ListOffsetsRequest<'a> {
     let asked = |(_, index): &Partition| ListOffsetsPartition {
         partition_index: *index,
-        timestamp: end as i64,
+        timestamp: if end == End::Start { EARLIEST } else { LATEST },
         ..ListOffsetsPartition::default()
     };
     let topics = partitions.chunk_by(|left, right| left.0 == right.0).filter_map(|same| {
         let name = (*image.topic_by_id(&same[0].0)?.name).into();
         Some(ListOffsetsTopic { name, partitions: same.iter().map(asked).collect() })
     });
-    ListOffsetsRequest { replica_id: CLIENT, topics: topics.collect(), ..ListOffsetsRequest::default() }
+    let isolation_level = i8::from(end == End::Stable);
+    ListOffsetsRequest {
+        replica_id: CLIENT,
+        isolation_level,
+        topics: topics.collect(),
+        ..ListOffsetsRequest::default()
+    }
 }

@@ -3,9 +3,9 @@
 mod admission;
 pub(crate) mod end_offsets;
 mod groups;
+mod histories;
 pub(crate) mod ids;
 mod markers;
-mod presence;
 mod replica;
 mod routing;
 mod shards;
@@ -21,6 +21,7 @@ use crate::peers::brokers::Brokers;
 use crate::peers::outgoing::Outgoing;
 use crate::storage::Storage;
 use arc_swap::ArcSwap;
+use histories::GroupHistories;
 use ids::IdBudget;
 use markers::MarkerWriter;
 use ottla_coordinator::group::Groups;
@@ -29,7 +30,6 @@ use ottla_host::Host;
 use ottla_metadata::internal::SHARES;
 use ottla_metadata::{BrokerConfig, Image};
 use parking_lot::Mutex;
-use presence::GroupPresence;
 use shards::Shards;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +39,7 @@ pub(crate) struct Coordinators {
     pub(crate) groups: Arc<Shards<Groups>>,
     pub(crate) ids: Arc<IdBudget>,
     /// Lock order: a leaf.
-    pub(crate) presence: Mutex<GroupPresence>,
+    histories: Mutex<GroupHistories>,
     pub(crate) transactions: Shards<Transactions>,
     /// The client of the share coordinators, on this broker and on others.
     pub(crate) share_states: Arc<StateClient>,
@@ -75,7 +75,7 @@ impl Coordinators {
         Coordinators {
             groups,
             ids: Arc::new(IdBudget::new(host, config)),
-            presence: Mutex::default(),
+            histories: Mutex::default(),
             share_states: Arc::new(share_states),
             prune_interval: timing.prune_interval.max(timing.cold_snapshot_interval),
             config: config.clone(),
@@ -117,30 +117,6 @@ impl Coordinators {
         partitions: &[(Arc<str>, i32)],
     ) -> Vec<Result<(), Unmarked>> {
         self.markers.write_here(end, partitions).await
-    }
-
-    /// Notes that a member leaves a group by its own request.
-    pub(crate) fn note_leave(&self, group: &str) {
-        self.presence.lock().note_leave(self.host.clock.monotonic(), group);
-    }
-
-    /// Notes which groups have members.
-    async fn sample_presence(&self) {
-        let now = self.host.clock.monotonic();
-        let sample = |groups: &Groups| {
-            let mut presence = self.presence.lock();
-            for (id, group) in groups.all() {
-                presence.sample(now, id, !group.is_empty());
-                // The expiry of such a member proves no crash.
-                if group.keeps_closed_members() && !group.is_empty() {
-                    presence.note_leave(now, id);
-                }
-            }
-        };
-        for (index, _) in self.groups.all() {
-            self.groups.read(index, sample).await;
-        }
-        self.presence.lock().forget_unlisted(now);
     }
 
     /// Waits a bounded time for every coordinator to commit its pending writes.

@@ -18,6 +18,8 @@ pub enum Change {
     Record(Record<'static>),
     /// Written to the log as part of this producer's transaction.
     Transactional(ProducerId, ProducerEpoch, Record<'static>),
+    /// Written to the log: the history of a group, or its end.
+    History(Arc<str>, Option<Arc<str>>),
     /// Volatile: a producer has a claim.
     Claim(ProducerId, Claim),
     /// Volatile: a producer commits offsets on a different connection than before.

@@ -35,6 +35,8 @@ pub enum Command {
     },
     /// Lists a page of the committed offsets of all groups, starting after this group.
     Survey(Option<Arc<str>>),
+    /// Stores the history of a group, or deletes it.
+    StoreHistory(Arc<str>, Option<Arc<str>>),
     /// DeleteGroups.
     Delete(Arc<str>),
     /// The cluster has changed.

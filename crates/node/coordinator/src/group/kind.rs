@@ -22,10 +22,8 @@ pub trait GroupKind: Any + Debug + Footprint + Send + Sync {
     /// Returns the number of members.
     fn member_count(&self) -> usize;
 
-    /// Returns whether a member that closes may stay until its session expires, as static members and Kafka Streams do.
-    fn keeps_closed_members(&self) -> bool {
-        false
-    }
+    /// Returns the topics to which its members subscribe, or None if their subscriptions cannot be read.
+    fn subscriptions(&self) -> Option<Vec<Arc<str>>>;
 
     /// Returns whether the group knows this member id.
     fn has_member(&self, id: &str) -> bool;

@@ -21,7 +21,7 @@ pub use command::{Answer, Command, Survey, Surveyed};
 pub use context::DecisionContext;
 pub use fault::Fault;
 pub use kind::{Found, GroupKind, TopicChanges, Validated};
-pub use machine::Groups;
+pub use machine::{GroupReading, Groups};
 pub use record::Record;
 pub use settings::GroupSettings;
 pub use timers::Timer;

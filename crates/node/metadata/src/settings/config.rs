@@ -3,6 +3,7 @@
 mod build;
 pub mod cleaner;
 pub mod cordon;
+pub mod delays;
 pub mod groups;
 pub(super) mod protections;
 mod provided;
@@ -79,6 +80,8 @@ pub struct BrokerConfig {
     pub reads_by_rack: bool,
     /// `ottla.rack.subnets`.
     pub rack_subnets: subnets::RackSubnets,
+    /// `ottla.health.group.delays`.
+    pub group_delays: delays::GroupDelays,
     /// `listeners` with what belongs to them.
     pub listeners: Vec<Listener>,
     /// The host that a listener without one announces. It is `localhost` until the program sets the name of the machine.

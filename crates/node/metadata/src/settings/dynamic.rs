@@ -6,6 +6,7 @@ use ottla_host::setting::{Effect, Fault, Kind, Reach, Setting, Valid};
 
 use super::broker;
 use super::config::cordon::CORDONED_LOG_DIRS;
+use super::config::delays::{GROUP_DELAYS, GroupDelays};
 use super::config::subnets::{RACK_SUBNETS, RackSubnets};
 use super::config::{BrokerConfig, protections, rebuild};
 use super::describe::Configs;
@@ -111,9 +112,7 @@ pub fn check(changed: &Configs, is_cluster: bool) -> Result<(), Fault> {
         protections::check(base, name, text).map_err(|fault| Fault(fault.to_string()))?;
         let Some(setting) = find(name) else { continue };
         let value = setting.check(text)?;
-        if name == RACK_SUBNETS {
-            RackSubnets::parse(text)?;
-        }
+        check_entries(name, text)?;
         if let Effect::Refused(remedy) = setting.effect
             && setting.default.text() != Some(value.to_string().as_str())
         {
@@ -180,10 +179,8 @@ impl BrokerConfig {
             if is_fixed(name) || setting.effect != Effect::Honoured || setting.check(text).is_err() {
                 continue;
             }
-            // A controller of Apache Kafka stores this setting unchecked.
-            if name == RACK_SUBNETS
-                && let Err(fault) = RackSubnets::parse(text)
-            {
+            // A controller of Apache Kafka stores these lists unchecked.
+            if let Err(fault) = check_entries(name, text) {
                 warnings.push(format!("the dynamic setting {name} has no effect: {fault}"));
                 continue;
             }
@@ -194,6 +191,15 @@ impl BrokerConfig {
             given.insert(name.clone(), text.clone());
         }
         Ok(BrokerConfig { provided: self.provided.clone(), warnings, ..rebuild(self, &given)? })
+    }
+}
+
+/// Checks a list whose entries have a syntax of their own.
+fn check_entries(name: &str, text: &str) -> Result<(), Fault> {
+    match name {
+        RACK_SUBNETS => RackSubnets::parse(text).map(drop),
+        GROUP_DELAYS => GroupDelays::parse(text).map(drop),
+        _ => Ok(()),
     }
 }
 

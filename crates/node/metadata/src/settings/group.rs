@@ -2,6 +2,9 @@
 
 use ottla_host::setting::{Kind, Setting, Valid};
 
+/// The setting with the time for which records may wait for a group.
+pub const DELAY_MAX: &str = "ottla.health.delay.max.ms";
+
 const INLINE: &str = "partitions are assigned on the task of the group's partition";
 
 /// Broker settings that a group's own value must keep to.
@@ -70,5 +73,5 @@ pub const ROWS: &[GroupSetting] = &[
     own(Setting::new("ottla.share.retry.backoff.ms", Kind::Int, "0").valid(Valid::AtLeast(0)).doc("Delay before a record is delivered a second time. It doubles with each further delivery.")),
     own(Setting::new("ottla.share.retry.backoff.max.ms", Kind::Int, "60000").valid(Valid::AtLeast(0)).doc("Maximum wait before a record is delivered again.")),
     own(Setting::new("ottla.share.delay.ms", Kind::Long, "-1").valid(Valid::Between(-1, 315_360_000_000)).doc("A record is delivered once its timestamp plus this time has passed; -1 delivers at once.")),
-    own(Setting::new("ottla.health.delay.max.ms", Kind::Long, "-1").valid(Valid::AtLeast(-1)).doc("Age that the oldest unread record of this group may have before the health check reports it, whether or not the group has members. Values below 10 s count as 10 s; -1 leaves it to the usual rules.")),
+    own(Setting::new(DELAY_MAX, Kind::Long, "-1").valid(Valid::AtLeast(-1)).doc("Time for which a record may wait for this group before the health check reports it, whether or not the group has members. Values below 10 s count as 10 s; -1 leaves it to ottla.health.group.delays and the usual rules.")),
 ];

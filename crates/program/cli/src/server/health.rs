@@ -19,7 +19,7 @@ const FINDINGS: Metric = Metric::gauge(
     Unit::Count,
     "Findings of `ottla health` in the whole cluster, on the three running brokers with the lowest ids",
 )
-.with_labels(&["finding", "severity"]);
+.with_labels(&["finding", "severity", "object"]);
 
 /// The brokers that survey. More would only repeat the same requests.
 const SURVEYORS: usize = 3;
@@ -28,7 +28,12 @@ const UNSCRAPED_MAX: Duration = Duration::from_secs(600);
 /// A round that takes longer counts as failed, so that its predecessor's findings do not pass for current.
 const ROUND_MAX: Duration = Duration::from_secs(120);
 
-type Counts = BTreeMap<(String, Severity), u32>;
+/// The objects that one name and severity of a finding have series for. All further ones share the object [`OTHERS`].
+const OBJECTS_MAX: usize = 20;
+const OTHERS: &str = "*";
+
+/// The findings by name and severity, and then by object.
+type Counts = BTreeMap<(String, Severity), BTreeMap<String, u32>>;
 
 struct Watch {
     node: BrokerId,
@@ -74,8 +79,10 @@ impl Watch {
         if shared.scraped.is_some() || start().is_ok() {
             shared.scraped = Some(Instant::now());
         }
-        for ((name, severity), count) in shared.counts.as_ref().unwrap_or(&not_checked(1)) {
-            scrape.put(&FINDINGS, &[name, severity.name()], f64::from(*count));
+        for ((name, severity), objects) in shared.counts.as_ref().unwrap_or(&not_checked(1)) {
+            for (object, count) in objects {
+                scrape.put(&FINDINGS, &[name, severity.name(), object], f64::from(*count));
+            }
         }
     }
 
@@ -125,13 +132,38 @@ impl Watch {
 
 /// This series is always there, so that a healthy cluster differs from one that nothing surveys.
 fn not_checked(count: u32) -> Counts {
-    Counts::from([((Kind::NotChecked.name(), Severity::Unknown), count)])
+    Counts::from([((Kind::NotChecked.name(), Severity::Unknown), BTreeMap::from([(String::new(), count)]))])
 }
 
 fn counts(findings: &[Finding]) -> Counts {
     let mut counts = not_checked(0);
     for finding in findings {
-        *counts.entry((finding.kind.name(), finding.severity)).or_default() += 1;
+        let objects = counts.entry((finding.kind.name(), finding.severity)).or_default();
+        let object =
+            Some(finding.object.name()).filter(|name| objects.len() < OBJECTS_MAX || objects.contains_key(name));
+        *objects.entry(object.unwrap_or_else(|| OTHERS.to_owned())).or_default() += 1;
     }
     counts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Finding, Kind, OBJECTS_MAX, OTHERS, Severity, counts};
+    use ottla_health::findings::Object;
+
+    #[test]
+    fn objects_beyond_the_limit_share_one_series() {
+        let finding = |number: usize| Finding {
+            kind: Kind::QueryWaiting,
+            severity: Severity::Warning,
+            object: Object::Job(format!("q{number}")),
+            affected: Vec::new(),
+            sentence: String::new(),
+            evidence: String::new(),
+            command: String::new(),
+        };
+        let all = counts(&Vec::from_iter((0..OBJECTS_MAX + 5).map(finding)));
+        let objects = &all[&("query-waiting".to_owned(), Severity::Warning)];
+        assert_eq!((objects.len(), objects["q0"], objects[OTHERS]), (OBJECTS_MAX + 1, 1, 5));
+    }
 }

@@ -6,7 +6,7 @@ use crate::output::{self, json};
 use crate::survey::{Surveyor, finding_as_json, next_command, paragraph, printable};
 use ottla_health::facts::Facts;
 use ottla_health::findings::{self, Finding, Kind, Severity};
-use ottla_health::jobs::{self, Job, JobKind};
+use ottla_health::jobs::{self, Job, JobKind, JobState};
 use ottla_health::survey::StatusTopics;
 use ottla_health::words::{counted, span_ms};
 use serde_json::{Value, json};
@@ -19,18 +19,39 @@ const UNKNOWN: u8 = 2;
 pub struct Arguments {
     #[command(flatten)]
     bootstrap: Bootstrap,
-    /// Leave out the findings with these names, such as single-replica,group-idle-members.
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = kind)]
-    ignore: Vec<Kind>,
+    /// Leave out the findings with these names, or only those of one object, such as single-replica,group-behind:billing.
+    #[arg(long, value_name = "NAME[:OBJECT]", value_delimiter = ',', value_parser = accepted)]
+    ignore: Vec<AcceptedFinding>,
     /// The status.storage.topic of Connect's workers, if its name lacks the words connect and status; may be repeated.
     #[arg(long, value_name = "TOPIC")]
     connect_status_topic: Vec<String>,
 }
 
-fn kind(name: &str) -> Result<Kind, &'static str> {
+/// A finding that the operator accepts, for one object or for all.
+#[derive(Clone, Debug)]
+struct AcceptedFinding {
+    kind: Kind,
+    object: Option<String>,
+}
+
+fn accepted(text: &str) -> Result<AcceptedFinding, &'static str> {
+    let (name, object) = text.split_once(':').map_or((text, None), |(name, object)| (name, Some(object.to_owned())));
     match Kind::named(name) {
         Some(Kind::ClusterUnreachable) => Err("nothing is known of a cluster that does not respond"),
-        kind => kind.ok_or("no finding has this name"),
+        Some(_) if object.as_deref() == Some("") => {
+            Err("the name of a group, topic or job, or a broker's id, must follow the colon")
+        }
+        Some(kind) => Ok(AcceptedFinding { kind, object }),
+        None => Err("no finding has this name"),
+    }
+}
+
+impl AcceptedFinding {
+    /// A query is also known by its title.
+    fn covers(&self, facts: &Facts, finding: &Finding) -> bool {
+        let name = finding.object.name();
+        let names = [&*name, facts.query_title(&name), facts.group_title(&name)];
+        self.kind == finding.kind && self.object.as_deref().is_none_or(|object| names.contains(&object))
     }
 }
 
@@ -41,7 +62,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     });
     let mut findings = findings::find(&facts);
     let mut notices = findings::notices(&facts, &findings);
-    let is_ignored = |finding: &mut Finding| arguments.ignore.contains(&finding.kind);
+    let is_ignored = |finding: &mut Finding| arguments.ignore.iter().any(|it| it.covers(&facts, finding));
     let ignored = findings.extract_if(.., is_ignored).chain(notices.extract_if(.., is_ignored)).count();
     let worst = findings.iter().map(|finding| finding.severity).min();
     let jobs = jobs::all(&facts);
@@ -95,11 +116,21 @@ fn print_jobs(facts: &Facts, jobs: &[Job]) {
         let since = job.worst().and_then(|trouble| trouble.since);
         let since = since.map_or("-".to_owned(), |at| span_ms(facts.at.0.saturating_sub(at.0)) + " ago");
         let name = if job.kind == JobKind::Connector { facts.query_title(&job.name) } else { &job.name };
-        [job.kind.name().to_owned(), printable(name), job.state().name().to_owned(), since]
+        [job.kind.name().to_owned(), printable(name), state_in_words(facts, job).to_owned(), since]
     };
     if !jobs.is_empty() {
         output::line("");
         output::table(&["JOB", "NAME", "STATE", "SINCE"], &jobs.iter().map(row).collect::<Vec<_>>());
+    }
+}
+
+/// A connector has no copy that could differ, so its row says what it does.
+fn state_in_words(facts: &Facts, job: &Job) -> &'static str {
+    let connector = facts.connect.connectors.iter().find(|it| job.kind == JobKind::Connector && it.name == job.name);
+    match connector.filter(|_| job.state() == JobState::Differs) {
+        Some(connector) if connector.flow.omission.is_some() => "leaves out rows",
+        Some(_) => "skips records",
+        None => job.state().name(),
     }
 }
 

@@ -40,7 +40,7 @@ pub type Properties = BTreeMap<String, String>;
 #[derive(clap::Args, Debug)]
 pub struct Bootstrap {
     /// Brokers to connect to, `host:port,…`; without it, those of --command-config, or else localhost:9092.
-    #[arg(long)]
+    #[arg(long, short = 'b')]
     bootstrap_server: Option<String>,
     /// A properties file with settings of the client.
     #[arg(long)]

@@ -1,6 +1,6 @@
 //! What the tools print when they delete groups, and the deletion of committed offsets.
 
-use super::ended::{Ended, print_error};
+use super::ended::{Ended, note_refusal, print_error};
 use super::reset::{named, whole};
 use super::table::{self, Column, WIDE, cell};
 use crate::connection::Trouble;
@@ -66,6 +66,9 @@ pub(super) fn offsets_of(admin: &Admin, group: &str, topics: &[String]) -> Resul
             }
         },
     };
+    if results.values().any(Option::is_some) {
+        note_refusal();
+    }
     say(group, first);
     print_table(&results);
     Ok(())

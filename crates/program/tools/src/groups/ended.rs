@@ -1,15 +1,20 @@
 //! How an action of the group tools ends, and how they refuse options.
 
+use super::options::Options;
 use crate::connection::Trouble;
 use crate::failure::Failure;
 use crate::output;
 use ottla_client::RequestError;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// Whether this run has printed a refusal. The tools go on after one, with the next group or partition.
+static HAS_REFUSAL: AtomicBool = AtomicBool::new(false);
 
 /// How an action ends that does not end well.
 pub(super) enum Ended {
     /// The arguments make no sense: to standard error, exit code 1.
     Usage(String),
-    /// It was refused or broke: to standard output, exit code 0, as Kafka's tool does.
+    /// It was refused or broke: to standard output, as Kafka's tool does.
     Failed(String),
 }
 
@@ -46,8 +51,8 @@ impl Ended {
         Ended::Failed(Trouble::from(error).text())
     }
 
-    /// Ends a tool for groups of a `kind`. What has failed on the way is printed to standard output, and the exit code stays 0;
-    /// only arguments that make no sense end with 1. Scripts rely on both.
+    /// Ends a tool for groups of a `kind`. What has failed on the way is printed to standard output, and is no failure here.
+    /// Scripts for Kafka rely on both.
     pub(super) fn finish(result: Result<(), Ended>, kind: &str) -> Result<(), Failure> {
         match result {
             Ok(()) => Ok(()),
@@ -84,5 +89,17 @@ pub(super) fn count(options: &[bool]) -> usize {
 
 /// Prints a failure to standard output, as Kafka's tools for groups do.
 pub(super) fn print_error(text: &str) {
+    note_refusal();
     output::problem(format_args!("\nError: {text}"));
+}
+
+/// Notes a refusal that the caller prints itself.
+pub(super) fn note_refusal() {
+    HAS_REFUSAL.store(true, Ordering::Relaxed);
+}
+
+/// Fails if a rewind or a deletion was refused, even in part. Under the name of Kafka's script, the exit code stays 0.
+pub(super) fn check_change(options: &Options) -> Result<(), Failure> {
+    let is_change = !options.list && !options.describe;
+    if is_change && HAS_REFUSAL.load(Ordering::Relaxed) { Err(Failure::ignored_by_kafka()) } else { Ok(()) }
 }

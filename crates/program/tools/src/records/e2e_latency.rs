@@ -25,7 +25,7 @@ pub struct Arguments {
     #[arg(hide = true, num_args = 5..=6, conflicts_with_all = ["bootstrap_server", "topic", "num_records", "producer_acks", "record_size"])]
     positional: Vec<String>,
     /// Brokers to connect to, `host:port,…`.
-    #[arg(long, required_unless_present = "positional")]
+    #[arg(long, short = 'b', required_unless_present = "positional")]
     bootstrap_server: Option<String>,
     /// The topic to use.
     #[arg(long, required_unless_present = "positional")]

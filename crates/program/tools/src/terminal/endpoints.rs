@@ -17,7 +17,6 @@ pub(super) const CONNECT_URL: &str = "connect.url";
 
 /// The options that name a cluster.
 #[derive(clap::Args, Debug)]
-#[command(mut_arg("bootstrap_server", |option| option.short('b')))]
 pub(super) struct Endpoints {
     #[command(flatten)]
     pub(super) bootstrap: Bootstrap,

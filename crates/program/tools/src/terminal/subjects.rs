@@ -6,16 +6,19 @@ use super::schema_file::SchemaFile;
 use crate::clients::registry::{Registry, URL};
 use crate::failure::Failure;
 use crate::output::{self, json};
+use crate::survey::printable;
 use ottla_net::http::{Method, StatusCode};
-use ottla_schema::Format;
+use ottla_schema::{Format, reasons_in_words};
 use serde_json::{Value, json};
 use std::io::IsTerminal;
 use std::path::PathBuf;
 
 /// The registry's codes for a subject and for a version that are deleted already, but not permanently.
 const SOFT_DELETED: [u64; 2] = [40404, 40406];
+const LEVELS: [&str; 7] =
+    ["BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE"];
 
-/// List, show, register, check and delete the schemas of a registry.
+/// List, show, register, check and delete the schemas of a registry, and set their compatibility.
 #[derive(clap::Args, Debug)]
 #[command(mut_args(|option| option.global(true)))]
 pub struct Arguments {
@@ -48,6 +51,17 @@ enum Command {
     Register(Proposal),
     /// Say whether a subject would take a file. It ends with 1 if not.
     Check(Proposal),
+    /// Print or set the rule by which new versions are checked.
+    Compatibility {
+        /// The subject; without it, the registry's rule for subjects that have none.
+        subject: Option<String>,
+        /// Set this rule.
+        #[arg(long, value_name = "LEVEL", value_parser = LEVELS, ignore_case = true)]
+        set: Option<String>,
+        /// Remove the subject's own rule, so that the registry's holds.
+        #[arg(long, requires = "subject", conflicts_with = "set")]
+        inherit: bool,
+    },
     /// Delete a subject or one version. Records with such a schema can still be read.
     Delete {
         /// The subject.
@@ -91,6 +105,17 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         }
         Command::Register(proposal) => register(&server, proposal),
         Command::Check(proposal) => check(&server, proposal),
+        Command::Compatibility { subject, set, inherit } => {
+            let target = subject
+                .as_deref()
+                .map_or(Ok("/config".to_owned()), |it| segment(it).map(|it| format!("/config/{it}")))?;
+            if let Some(level) = set {
+                server.call(Method::PUT, &target, Some(&json!({ "compatibility": level.to_ascii_uppercase() })))?;
+            } else if *inherit && own_level(&server, &target)?.is_some() {
+                server.call(Method::DELETE, &target, None)?;
+            }
+            show_compatibility(&server, subject.as_deref(), &target)
+        }
         Command::Delete { subject, number, permanent } => delete(&server, subject, *number, *permanent),
     }
 }
@@ -176,8 +201,35 @@ fn check(server: &RestServer<'_>, proposal: &Proposal) -> Result<(), Failure> {
     json::whole(|| json!({ "subject": proposal.subject, "compatible": is_compatible, "reasons": reasons }));
     let not = if is_compatible { "" } else { "not " };
     output::line(format_args!("{} is {not}compatible with {}.", proposal.file.display(), proposal.subject));
-    reasons.iter().for_each(|reason| output::line(format_args!("  {}", cell(reason))));
+    for reason in reasons_in_words(reasons.iter().filter_map(Value::as_str)) {
+        output::line(format_args!("  {}", printable(&reason)));
+    }
     if is_compatible { Ok(()) } else { Err(Failure::silent()) }
+}
+
+/// Returns None for a subject without a rule of its own.
+fn own_level(server: &RestServer<'_>, target: &str) -> Result<Option<String>, Failure> {
+    let reply = server.send(Method::GET, target, None)?;
+    if reply.status == StatusCode::NOT_FOUND {
+        return Ok(None);
+    }
+    Ok(server.accepted(reply)?["compatibilityLevel"].as_str().map(printable))
+}
+
+fn show_compatibility(server: &RestServer<'_>, subject: Option<&str>, target: &str) -> Result<(), Failure> {
+    let own = own_level(server, target)?;
+    let is_inherited = own.is_none();
+    let level = match own {
+        Some(level) => level,
+        // A registry with contexts has a default for each of them.
+        None => own_level(server, &format!("{target}?defaultToGlobal=true"))?
+            .map_or_else(|| own_level(server, "/config"), |level| Ok(Some(level)))?
+            .ok_or_else(|| server.unexpected())?,
+    };
+    json::whole(|| json!({ "subject": subject, "compatibility": level, "inherited": is_inherited }));
+    let origin = if is_inherited { ", which is the registry's default" } else { "" };
+    output::line(format_args!("The compatibility of {} is {level}{origin}.", subject.unwrap_or("the registry")));
+    Ok(())
 }
 
 /// A registry deletes permanently only what is deleted already.

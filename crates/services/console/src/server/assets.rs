@@ -17,6 +17,7 @@ const ASSETS: &[(&str, &str, &[u8])] = &[
     ("/console.js", SCRIPT, include_bytes!("../../assets/times.js")),
     ("/console.js", SCRIPT, include_bytes!("../../assets/plots.js")),
     ("/console.js", SCRIPT, include_bytes!("../../assets/sql.js")),
+    ("/console.js", SCRIPT, include_bytes!("../../assets/editors.js")),
     ("/icon.svg", "image/svg+xml", include_bytes!("../../assets/icon.svg")),
     ("/plex-400.woff2", "font/woff2", include_bytes!("../../assets/plex-400.woff2")),
     ("/plex-600.woff2", "font/woff2", include_bytes!("../../assets/plex-600.woff2")),

@@ -3,7 +3,7 @@
 use super::service::{Call, Kind, Presence, Service, ServiceError, items, text};
 use ottla_client::pipelined;
 use ottla_health::facts::FlowFacts;
-use ottla_health::jobs::ConnectorFigures;
+use ottla_health::jobs::{ConnectorFigures, offset_in_words};
 use ottla_host::secrets::{Config, Secrets, is_secret_name};
 use ottla_host::{CollectTree, Host};
 use ottla_net::http::Method;
@@ -77,6 +77,8 @@ pub(crate) struct Checked {
     pub(crate) is_important: bool,
     pub(crate) choices: Vec<String>,
     pub(crate) errors: Vec<String>,
+    /// Why its name looks misspelled, although the worker takes it.
+    pub(crate) warning: Option<String>,
 }
 
 impl Connector {
@@ -182,7 +184,7 @@ impl Workers<'_> {
     /// Returns each partition of the source, or of Kafka, with its offset, both as text.
     pub(crate) async fn offsets(self, name: &str) -> Result<Vec<(String, String)>, ServiceError> {
         let offsets = self.get("/connectors/*/offsets", &[name]).await?;
-        Ok(items(&offsets["offsets"]).map(offset).collect())
+        Ok(items(&offsets["offsets"]).map(offset_in_words).collect())
     }
 
     pub(crate) async fn topics(self, name: &str) -> Result<Vec<String>, ServiceError> {
@@ -215,15 +217,6 @@ impl Workers<'_> {
     }
 }
 
-/// A sink's offsets are Kafka's. Those of a source are JSON of its own.
-fn offset(row: &Value) -> (String, String) {
-    let (partition, offset) = (&row["partition"], &row["offset"]);
-    match (partition["kafka_topic"].as_str(), offset.get("kafka_offset")) {
-        (Some(topic), Some(offset)) => (format!("{topic}-{}", partition["kafka_partition"]), offset.to_string()),
-        _ => (partition.to_string(), offset.to_string()),
-    }
-}
-
 fn checked(row: &Value) -> Checked {
     let (definition, value) = (&row["definition"], &row["value"]);
     let name = text(&value["name"]);
@@ -240,6 +233,7 @@ fn checked(row: &Value) -> Checked {
         is_important: definition["importance"] == "HIGH",
         choices,
         errors: items(&value["errors"]).map(text).collect(),
+        warning: None,
         name,
     }
 }

@@ -90,7 +90,7 @@ impl Registry<'_> {
         if checked["is_compatible"] == true {
             return Ok(Vec::new());
         }
-        let reasons: Vec<String> = items(&checked["messages"]).map(text).collect();
+        let reasons = ottla_schema::reasons_in_words(items(&checked["messages"]).filter_map(Value::as_str));
         Ok(if reasons.is_empty() { vec!["The registry names no reason.".to_owned()] } else { reasons })
     }
 }

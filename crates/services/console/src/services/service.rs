@@ -222,7 +222,7 @@ impl Service {
     /// the login to the user.
     pub(crate) fn curl(&self, call: &Call) -> Vec<String> {
         let url = self.nodes.url().unwrap_or_default();
-        if let Some(words) = super::own_command::words(call.method.as_str(), &call.target, url) {
+        if let Some(words) = super::own_command::words(call.method.as_str(), &call.target, call.body.as_ref(), url) {
             let login = self.authorization.iter().flat_map(|_| ["--command-config", "FILE"].map(str::to_owned));
             return words.into_iter().chain(login).collect();
         }

@@ -2,17 +2,11 @@
 
 use super::{Pace, Total};
 use ottla_host::WallClock;
+use ottla_metadata::reading::GroupHistory;
 use std::sync::Arc;
 
 /// The state of a group whose coordinator does not respond.
 pub const UNKNOWN: &str = "unknown";
-
-/// The setting of a group with the age that its unread records may have.
-pub(crate) const DELAY_MAX: &str = "ottla.health.delay.max.ms";
-/// A shorter delay is that between two commits of any group.
-pub(crate) const DELAY_MIN_MS: i64 = 10_000;
-/// A group with a shorter delay keeps up with its topics, or has only restarted.
-pub(crate) const CURRENT_MS: i64 = 60_000;
 
 /// The protocol of a group.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -53,7 +47,9 @@ pub struct GroupFacts {
     pub uncommitted: Vec<(Arc<str>, usize)>,
     /// Why the topic that a share group names for dead letters gets none.
     pub letters_fault: Option<String>,
-    /// Its `ottla.health.delay.max.ms`, which is read only while it is behind or lacks commits.
+    /// What its coordinator has seen of it. None for Apache Kafka, or without the right DescribeConfigs on the cluster.
+    pub history: Option<Arc<GroupHistory>>,
+    /// The delay that the operator allows it. Without a history, it is read only while the group is behind or lacks commits.
     pub delay_max_ms: Option<i64>,
 }
 
@@ -76,29 +72,12 @@ pub struct Position {
     pub behind_ms: Option<i64>,
     /// The time for which the consumer of a retry topic holds these records back on purpose.
     pub back_off_ms: i64,
-    /// The earliest time at which the oldest of these records can have been written, as far as rounds have seen it.
-    pub written_after: Option<WallClock>,
-    /// Whether its group has no members, and the partition has had no record for a day.
-    pub is_dormant: bool,
     /// Records read per second. None until two rounds have seen the position.
     pub rate: Option<f32>,
     /// The readings behind its rate.
     pub pace: Pace,
     /// When a round has last seen it advance while its group had no members. Such a reader assigns its partitions itself.
     pub committed_at: Option<WallClock>,
-}
-
-impl Position {
-    /// Returns for how long the oldest unread record has been due. Retention goes by its whole age instead.
-    pub(crate) fn overdue_ms(&self) -> Option<i64> {
-        Some(self.behind_ms?.saturating_sub(self.back_off_ms))
-    }
-
-    /// Like [`Self::overdue_ms`], without the age that the timestamp of the record had when it was written.
-    pub(crate) fn waited_ms(&self, now: WallClock) -> Option<i64> {
-        let since_written = self.written_after.map_or(i64::MAX, |at| now.0 - at.0);
-        Some(self.behind_ms?.min(since_written).saturating_sub(self.back_off_ms))
-    }
 }
 
 /// How far a group has read in some partitions.
@@ -127,22 +106,9 @@ impl GroupFacts {
         Progress { positions, is_partial: self.uncommitted.iter().any(|(name, _)| **name == *topic) }
     }
 
-    /// Returns whether all members have left, and nothing commits in their place. A reader that never joins has no protocol.
-    pub(crate) fn is_deserted(&self) -> bool {
-        self.members == Some(0)
-            && !self.protocol.is_empty()
-            && self.positions.iter().all(|it| it.committed_at.is_none())
-    }
-
     /// Returns whether its consumers have joined, but have not committed in all partitions with records.
     pub(crate) fn lacks_commits(&self) -> bool {
         self.protocol == "consumer" && !self.is_unknown && (self.positions.is_empty() || !self.uncommitted.is_empty())
-    }
-
-    /// Returns the position with the longest delay in the topics that it reads, with that delay in ms.
-    pub(crate) fn longest_delay(&self, now: WallClock) -> Option<(&Position, i64)> {
-        let read = self.positions.iter().filter(|position| !position.is_left);
-        read.filter_map(|position| Some((position, position.waited_ms(now)?))).max_by_key(|(_, ms)| *ms)
     }
 
     /// Returns whether its coordinator has listed it in this round.

@@ -6,8 +6,8 @@ mod queries;
 mod services;
 mod topics;
 mod total;
+mod waits;
 
-pub(crate) use groups::{CURRENT_MS, DELAY_MAX, DELAY_MIN_MS};
 pub use groups::{GroupFacts, GroupKind, Position, Progress, UNKNOWN};
 pub use ottla_metadata::condition::BrokerCondition;
 pub use owners::{StateTopics, TopicOwner, applications};
@@ -15,6 +15,7 @@ pub use queries::{CATALOG_TOPIC, QueryFacts, is_query_name, wait_note};
 pub use services::{ConnectFacts, ConnectorFacts, FlowFacts, Server};
 pub use topics::{Extent, LogFacts, PartitionFacts, TopicFacts, TopicSettings};
 pub use total::{Amount, Total};
+pub(crate) use waits::RecordWait;
 
 use ottla_balance::tables::TableState;
 use ottla_balance::timings::Window;
@@ -84,6 +85,8 @@ pub enum Gap {
     Names,
     /// A coordinator has not listed its groups.
     Groups,
+    /// The histories of the groups of a coordinator.
+    Histories,
     /// The log directories of a broker.
     Disks,
     /// The voters.

@@ -68,6 +68,18 @@ impl Severity {
     }
 }
 
+impl Object {
+    /// Returns its name in the metric and in `--ignore`. That of the cluster is empty.
+    pub fn name(&self) -> String {
+        match self {
+            Object::Cluster => String::new(),
+            Object::Part(Subject::Broker(id)) => id.to_string(),
+            Object::Part(Subject::Topic(name) | Subject::Group(name)) => name.to_string(),
+            Object::Job(name) => name.clone(),
+        }
+    }
+}
+
 impl Finding {
     /// Returns a finding about the cluster.
     pub(super) fn new(kind: Kind, severity: Severity, sentence: &str, evidence: &str, command: &str) -> Finding {

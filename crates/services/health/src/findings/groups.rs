@@ -1,15 +1,12 @@
-//! Rules about groups. A group has at most one finding about its lag: the worst.
+//! Rules about groups. A group has at most one finding about the loss of records: the worst.
 
+use super::readers::WARNING_MS;
 use super::{Affected, Finding, Kind, Severity};
 use crate::facts::{Facts, GroupFacts, GroupKind, Position, Subject, TopicSettings};
 use crate::words::{bytes, counted, exact, quoted, rate, span_ms};
 use ottla_balance::tables::GROUP_PREFIX;
 
 const DAY_MS: i64 = 86_400_000;
-/// Less lag is normal for a group that commits seldom.
-const BEHIND_MS: i64 = 120_000;
-/// A group that reads at least this part of what is written keeps its distance.
-const KEEPING_UP: f32 = 0.9;
 /// The part of a topic's records from which one partition counts as its only one, and the least rate for that.
 const ONE_SHARE: f32 = 0.95;
 const ONE_RATE: f32 = 10.0;
@@ -52,39 +49,29 @@ pub(super) fn skipping(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
-pub(super) fn topic_of(position: &Position) -> Vec<Affected> {
+fn topic_of(position: &Position) -> Vec<Affected> {
     vec![Affected::whole(&position.topic)]
 }
 
 /// Returns whether the verdict on a group depends on its pace, which only a second round shows.
 pub fn needs_rates(facts: &Facts) -> bool {
-    facts.groups.iter().any(|group| lateness(facts, group).is_some())
-        || facts.groups.iter().filter(|group| may_be_reading(facts, group)).any(|group| {
-            group.delay_max_ms.is_none() && current(group).any(|position| position.overdue_ms() >= Some(BEHIND_MS))
-                || loses_by_time(facts, group).or_else(|| loses_by_size(facts, group)).is_some()
-        })
+    // A group that no member has ever joined has no protocol, and may still be reading.
+    let may_be_reading =
+        |it: &GroupFacts| it.members != Some(0) || it.protocol.is_empty() && !facts.is_group_of_job(it);
+    facts
+        .groups
+        .iter()
+        .any(|it| may_be_reading(it) && loses_by_time(facts, it).or_else(|| loses_by_size(facts, it)).is_some())
 }
 
-/// Returns the position that is furthest beyond the group's own limit, with its delay in ms.
-pub(super) fn lateness<'a>(facts: &Facts, group: &'a GroupFacts) -> Option<(&'a Position, i64)> {
-    let limit_ms = group.delay_max_ms?;
-    group.longest_delay(facts.at).filter(|(_, ms)| *ms > limit_ms)
-}
-
-/// A group that no member has ever joined has no protocol. The writer of a table is such a reader, and reports as a job.
-fn may_be_reading(facts: &Facts, group: &GroupFacts) -> bool {
-    let is_of_table = group.name.strip_prefix(GROUP_PREFIX).is_some_and(|topic| facts.tables.contains_key(topic));
-    group.members != Some(0) || (group.protocol.is_empty() && !is_of_table)
-}
-
-/// Each run of the console consumer leaves a group behind that never reads again.
-pub(super) fn is_left(group: &GroupFacts) -> bool {
-    group.members == Some(0) && group.name.starts_with("console-consumer-")
+/// The console consumer makes up a group for each run, in which it commits nothing or never reads again.
+pub(super) fn is_console_consumer(group: &GroupFacts) -> bool {
+    (group.members == Some(0) || group.positions.is_empty()) && group.name.starts_with("console-consumer-")
 }
 
 /// The survey reads the ends after the offsets, so a group that only reads quickly is never ahead.
 pub(super) fn beyond_end(facts: &Facts, findings: &mut Vec<Finding>) {
-    for group in facts.groups.iter().filter(|group| !is_left(group) && !group.is_unknown) {
+    for group in facts.groups.iter().filter(|group| !is_console_consumer(group) && !group.is_unknown) {
         findings.extend(current(group).find_map(|position| {
             let Position { topic, partition, next, .. } = position;
             let end = facts.partition(topic, *partition)?.log.filter(|log| log.end < *next)?.end;
@@ -98,11 +85,34 @@ pub(super) fn beyond_end(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
-pub(super) fn behind(facts: &Facts, findings: &mut Vec<Finding>) {
-    for group in facts.groups.iter().filter(|group| !is_left(group)) {
-        let rules = [has_lost, loses_by_time, loses_by_size, falls_behind, may_have_lost];
-        findings.extend(rules.into_iter().find_map(|rule| rule(facts, group)));
+pub(super) fn losing(facts: &Facts, findings: &mut Vec<Finding>) {
+    for group in facts.groups.iter().filter(|group| !is_console_consumer(group)) {
+        let rules = [has_lost, loses_by_time, loses_by_size, may_have_lost];
+        let severity = |found: &Finding| if was_trial(facts, group) { Severity::Notice } else { found.severity };
+        findings.extend(
+            rules.into_iter().find_map(|rule| rule(facts, group)).map(|it| Finding { severity: severity(&it), ..it }),
+        );
     }
+}
+
+/// Returns whether the coordinator has seen the group read only for a while, and never return on another day.
+fn was_trial(facts: &Facts, group: &GroupFacts) -> bool {
+    let mut topics = group.history.iter().flat_map(|history| history.topics.values()).peekable();
+    let is_unclaimed = group.members == Some(0) && group.delay_max_ms.is_none() && !facts.is_group_of_job(group);
+    is_unclaimed
+        && topics.peek().is_some()
+        && topics.all(|it| it.was_read() && !it.is_steady() && it.longest_absence_ms() < DAY_MS / 2)
+}
+
+/// Returns whether readers are there, and the oldest record has only just arrived. Its timestamp was old by then.
+fn is_fresh(group: &GroupFacts, position: &Position, retention_ms: i64) -> bool {
+    let Some((now, topic)) =
+        group.history.as_ref().and_then(|it| Some((it.sampled_at, it.topics.get(&position.topic)?)))
+    else {
+        return false;
+    };
+    let arrival = topic.backlogs.get(&position.partition).and_then(|backlog| backlog.waiting_since(position.next));
+    now.saturating_sub(arrival.unwrap_or(now).min(topic.read_at)) < WARNING_MS.min(retention_ms / 2)
 }
 
 fn current(group: &GroupFacts) -> impl Iterator<Item = &Position> {
@@ -194,7 +204,12 @@ fn loses_by_time(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
     let near = current(group).filter(|position| !catches_up(facts, position)).filter_map(|position| {
         let kept = settings_for(facts, group, position)?.retention_ms?;
         let behind = position.behind_ms?;
-        (behind > 0 && is_near_loss(behind, kept)).then_some((kept - behind, behind, kept, position))
+        (behind > 0 && is_near_loss(behind, kept) && !is_fresh(group, position, kept)).then_some((
+            kept - behind,
+            behind,
+            kept,
+            position,
+        ))
     });
     let (left, behind, kept, position) = near.min_by_key(|(left, ..)| *left)?;
     let what =
@@ -233,45 +248,6 @@ fn loses_by_size(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
     })
 }
 
-/// Returns the positions that are far behind in the topics that the group is reading.
-///
-/// A group without members reads while its commits advance, and its lag counts as it was at the latest commit. Without such
-/// commits it may be a job that runs once a day, and the rules above cover its loss.
-fn far_behind<'a>(facts: &'a Facts, group: &'a GroupFacts) -> impl Iterator<Item = &'a Position> {
-    group.by_topic().flat_map(move |positions| {
-        let commits = positions.iter().filter(|it| it.rate > Some(0.0)).filter_map(|it| it.committed_at);
-        let judged_at = if group.members == Some(0) { commits.max() } else { Some(facts.at) };
-        let least_ms = judged_at.map(|at| BEHIND_MS + facts.at.0 - at.0);
-        positions.iter().filter(move |it| !it.is_left && least_ms.is_some() && it.overdue_ms() >= least_ms)
-    })
-}
-
-/// A group with a limit of its own is judged by that limit alone.
-fn falls_behind(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
-    if group.delay_max_ms.is_some() {
-        return None;
-    }
-    let slow = far_behind(facts, group).filter_map(|position| {
-        let (written, read) = (facts.partition(&position.topic, position.partition)?.rate?, position.rate?);
-        (read == 0.0 || read < written * KEEPING_UP).then_some((position, read, written))
-    });
-    let (position, read, written) = slow.max_by_key(|(position, ..)| position.behind_ms)?;
-    let (Position { topic, partition, .. }, behind) = (position, span_ms(position.behind_ms?));
-    let (what, pace) = match read {
-        0.0 => ("makes no progress", "Its committed offset there does not advance.".to_owned()),
-        _ => (
-            "falls behind",
-            format!(
-                "It reads {:.0} % of the {} records a second written there.",
-                read / written * 100.0,
-                rate(written.into())
-            ),
-        ),
-    };
-    let evidence = format!("It is {behind} behind in {topic}-{partition}. {pace}");
-    Some(about(group, Kind::GroupBehind, Severity::Warning, what, &evidence).affecting(topic_of(position)))
-}
-
 pub(super) fn one_partition(facts: &Facts, findings: &mut Vec<Finding>) {
     // The members of a share group read one partition together.
     for group in facts.groups.iter().filter(|group| group.members > Some(1) && group.kind != GroupKind::Share) {
@@ -292,20 +268,12 @@ pub(super) fn one_partition(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
-/// Spare members are normal, as standbys or because one concurrency serves all topics of an application. They matter only if
-/// no member works, or if the working ones cannot keep up.
+/// Spare members are normal, as standbys or because one concurrency serves all topics of an application.
 pub(super) fn idle_members(facts: &Facts, findings: &mut Vec<Finding>) {
-    for group in facts.groups.iter().filter(|group| group.idle_members > 0) {
+    for group in facts.groups.iter().filter(|group| group.idle_members > 0 && group.members <= Some(group.idle_members))
+    {
         let what = format!("has {} without a partition", counted(group.idle_members, "member"));
-        let working = group.members.unwrap_or(0).saturating_sub(group.idle_members);
-        let evidence = match working {
-            0 => "No member has an assignment. The topics that they subscribe to may not exist.".to_owned(),
-            _ if falls_behind(facts, group).is_none() => continue,
-            _ => format!(
-                "All partitions are assigned to {}, and the group is behind. Add partitions, so that all members work.",
-                counted(working, "member")
-            ),
-        };
-        findings.push(about(group, Kind::GroupIdleMembers, Severity::Warning, &what, &evidence));
+        let evidence = "No member has an assignment. The topics that they subscribe to may not exist.";
+        findings.push(about(group, Kind::GroupIdleMembers, Severity::Warning, &what, evidence));
     }
 }

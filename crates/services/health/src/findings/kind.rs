@@ -109,11 +109,11 @@ kinds! {
     GroupNearRetentionTime = "group-near-retention-time",
     /// `retention.bytes` will delete unread records.
     GroupNearRetentionSize = "group-near-retention-size",
-    /// A group reads more slowly than records come.
+    /// A group leaves an offset standing, or is behind.
     GroupBehind = "group-behind",
     /// A group's delay is above its own limit.
     GroupLate = "group-late",
-    /// Records wait for a group whose members have left.
+    /// Records wait in a topic that its group has stopped reading.
     GroupWithoutMembers = "group-without-members",
     /// One member does all the work.
     GroupOnePartition = "group-one-partition",

@@ -22,6 +22,7 @@ pub use groups::{is_near_loss, needs_rates};
 pub use kind::Kind;
 
 use crate::facts::{Facts, Gap};
+use std::collections::BTreeSet;
 
 /// Among findings of one severity, those of an earlier rule come first.
 const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
@@ -59,9 +60,8 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     groups::loses_letters,
     groups::skipping,
     groups::beyond_end,
-    groups::behind,
-    readers::late,
-    readers::gone,
+    groups::losing,
+    readers::waiting,
     saturation::saturated,
     timings::slow,
     topics::held_by_transaction,
@@ -87,12 +87,14 @@ pub fn find(facts: &Facts) -> Vec<Finding> {
     brokers::unreachable(facts).into_iter().chain(findings).collect()
 }
 
-/// Returns what a person should know of, although it may be intended. An object among `findings` gets no notice.
+/// Returns what a person should know of, although it may be intended. An object gets one notice, or none if it is among `findings`.
 pub fn notices(facts: &Facts, findings: &[Finding]) -> Vec<Finding> {
     let mut notices = Vec::new();
-    readers::gone(facts, &mut notices);
-    readers::unmeasured(facts, &mut notices);
+    groups::losing(facts, &mut notices);
+    readers::waiting(facts, &mut notices);
     notices.retain(|it| it.severity == Severity::Notice && findings.iter().all(|other| other.object != it.object));
+    let mut named = BTreeSet::new();
+    notices.retain(|it| named.insert(it.subject()));
     notices
 }
 
@@ -131,10 +133,10 @@ mod tests {
     }
 
     #[test]
-    fn lagging_group_is_watched_if_it_has_members_or_never_had_any() {
+    fn group_near_a_loss_is_watched_if_it_has_members_or_never_had_any() {
         let is_watched = |group| {
             super::needs_rates(&facts(&format!(
-                "topic t\npartition log=0..9\ngroup g {group}\nat t 0 next=1 behind=1h"
+                "topic t retention=1h\npartition log=0..9\ngroup g {group}\nat t 0 next=1 behind=1h"
             )))
         };
         assert_eq!(["members=1", "protocol=", "protocol=consumer"].map(is_watched), [true, true, false]);

@@ -1,64 +1,77 @@
-//! Rules about records that wait for a group which has no members, or for longer than the operator allows.
+//! The one verdict on records that wait for a group. A warning needs evidence, and a guess is at most a notice.
+//!
+//! The evidence is the history that the group's coordinator keeps. It is the same for every caller, whatever its earlier rounds.
 
-use super::groups::{about, is_left, lateness, topic_of};
-use super::{Finding, Kind, Severity};
-use crate::facts::{CURRENT_MS, DELAY_MAX, Facts, GroupFacts, Position};
-use crate::words::{quoted, span_ms};
+use super::groups::{about, is_console_consumer};
+use super::{Affected, Finding, Kind, Severity};
+use crate::facts::{Facts, GroupFacts, RecordWait};
+use crate::words::{counted, span_ms};
+use Severity::{Notice, Warning};
 
-/// Only a second round shows whether old timestamps are a delay.
-pub(super) fn late(facts: &Facts, findings: &mut Vec<Finding>) {
-    for group in facts.groups.iter().filter(|_| facts.has_rates) {
-        let Some((limit_ms, (position, delay_ms))) = group.delay_max_ms.zip(lateness(facts, group)) else { continue };
-        let Position { topic, partition, .. } = position;
-        let cause = if group.members == Some(0) { " It has no members." } else { "" };
-        let evidence = format!(
-            "It is {} behind in {topic}-{partition}, and its {DELAY_MAX} allows {}.{cause}",
-            span_ms(delay_ms),
-            span_ms(limit_ms)
-        );
-        findings
-            .push(about(group, Kind::GroupLate, Severity::Warning, "is late", &evidence).affecting(topic_of(position)));
+/// The least pause that is a warning. It is above the five minutes that Kafka gives a consumer between two polls.
+pub(super) const WARNING_MS: i64 = 480_000;
+/// The least pauses that are a notice, with readers and without them.
+const BEHIND_MS: i64 = 120_000;
+const AWAY_MS: i64 = 60_000;
+const STATE_DELAY: &str = "With ottla.health.delay.max.ms, you can state the delay that it may have.";
+
+/// Gives each group the worst verdict on its waits.
+pub(super) fn waiting(facts: &Facts, findings: &mut Vec<Finding>) {
+    for group in facts.groups.iter().filter(|group| !is_console_consumer(group)) {
+        let mut waits = group.waits(facts);
+        waits.sort_by_key(|wait| std::cmp::Reverse(wait.ms));
+        let worst = waits.iter().filter_map(|wait| verdict(facts, group, wait)).min_by_key(|it| it.severity);
+        findings.extend(worst.or_else(|| without_commit(group)));
     }
+}
+
+fn verdict(facts: &Facts, group: &GroupFacts, wait: &RecordWait<'_>) -> Option<Finding> {
+    let RecordWait { topic, partition, ms, .. } = wait;
+    let found = |kind, severity, what: &str, cause: &str| {
+        let evidence = format!("Records have waited for {} in {topic}-{partition}. {cause}", span_ms(*ms));
+        Some(about(group, kind, severity, what, &evidence).affecting(vec![Affected::whole(topic)]))
+    };
+    let absent = if group.members == Some(0) { "has no members" } else { "has no member for a topic" };
+    if let Some(limit_ms) = group.delay_max_ms {
+        let cause = if wait.away_ms > 0 { format!(" It {absent}.") } else { String::new() };
+        let cause = format!("Its stated delay is {}.{cause}", span_ms(limit_ms));
+        return (*ms > limit_ms).then(|| found(Kind::GroupLate, Warning, "is late", &cause))?;
+    }
+    let is_stuck = wait.idle_ms <= WARNING_MS && wait.stand_ms > WARNING_MS.max(wait.usual_stand_ms.saturating_mul(2));
+    let is_looping = wait.idle_ms <= WARNING_MS && wait.has_three_runs && *ms > AWAY_MS;
+    let is_job = facts.is_group_of_job(group);
+    if is_stuck || is_looping {
+        let cause = match is_looping {
+            true => "Its members have come and gone three times without moving the offset. See why they end.",
+            false if wait.has_commit => "Its readers are there, but leave the offset standing. See their logs.",
+            false => "Its members have never committed there. See whether they fail at their first record.",
+        };
+        return found(Kind::GroupBehind, if is_job { Notice } else { Warning }, "makes no progress", cause);
+    }
+    if is_job {
+        return None;
+    }
+    if wait.away_ms > AWAY_MS.max(wait.longest_absence_ms.saturating_mul(2)) {
+        let what = format!("{absent}, and records wait in {topic}");
+        let remedy = "Start its consumers, or delete these offsets if it has ended.";
+        return match wait.is_steady && wait.away_ms > WARNING_MS {
+            true => {
+                found(Kind::GroupWithoutMembers, Warning, &what, &format!("It had been reading steadily. {remedy}"))
+            }
+            false => found(Kind::GroupWithoutMembers, Notice, &what, &format!("{remedy} {STATE_DELAY}")),
+        };
+    }
+    let usual_ms = wait.usual_stand_ms.max(wait.longest_absence_ms);
+    let cause = match group.idle_members {
+        0 => STATE_DELAY.to_owned(),
+        idle => format!("It has {} without a partition, so more partitions may help.", counted(idle, "member")),
+    };
+    (*ms > BEHIND_MS.max(usual_ms.saturating_mul(2))).then(|| found(Kind::GroupBehind, Notice, "is behind", &cause))?
 }
 
 /// Such a group may hang at its first record, or may have begun at the end of a partition that has been quiet since.
-pub(super) fn unmeasured(facts: &Facts, notices: &mut Vec<Finding>) {
-    for group in facts.groups.iter().filter(|group| group.delay_max_ms.is_some() && group.lacks_commits()) {
-        let evidence = format!(
-            "Its {DELAY_MAX} cannot be checked in partitions without a commit. See whether it fails at its first record."
-        );
-        notices.push(about(group, Kind::GroupLate, Severity::Notice, "lacks a first commit", &evidence));
-    }
-}
-
-/// A connector reports as a job, and may be paused.
-pub(super) fn gone(facts: &Facts, findings: &mut Vec<Finding>) {
-    for group in facts.groups.iter().filter(|it| it.is_deserted() && it.delay_max_ms.is_none() && !is_left(it)) {
-        let connector = group.name.strip_prefix("connect-");
-        if facts.connect.connectors.iter().all(|it| Some(&*it.name) != connector) {
-            findings.extend(without_members(facts, group));
-        }
-    }
-}
-
-/// Only the group's coordinator can tell a missing service from a job between two runs. Without its report, this is a notice.
-fn without_members(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
-    let waiting = group.positions.iter().filter(|it| !it.is_dormant && it.overdue_ms() >= Some(CURRENT_MS));
-    let position = waiting.max_by_key(|it| it.behind_ms)?;
-    let mut desertions = facts.brokers.iter().flat_map(|broker| &broker.condition.desertions);
-    let desertion = desertions.find(|it| *it.group == *group.name);
-    let advice = match desertion {
-        Some(it) if it.has_crashed => "Its last member has stopped responding. Start its consumers".to_owned(),
-        Some(it) => format!("It had been reading for {}. Start its consumers", span_ms(it.present_ms)),
-        None => "Start its consumers if they have crashed".to_owned(),
-    };
-    let severity = if desertion.is_some() { Severity::Warning } else { Severity::Notice };
-    let evidence = format!(
-        "It is {} behind. {advice}, or delete the group if it has ended. To state the delay that it may have, run ottla configs \
-         --alter --group {} --add-config {DELAY_MAX}=MS.",
-        span_ms(position.behind_ms?),
-        quoted(&group.name)
-    );
-    let what = format!("has no members, and records wait in {}", position.topic);
-    Some(about(group, Kind::GroupWithoutMembers, severity, &what, &evidence).affecting(topic_of(position)))
+fn without_commit(group: &GroupFacts) -> Option<Finding> {
+    let evidence = "Its delay is unknown in partitions without a commit. See whether it fails at its first record.";
+    (group.delay_max_ms.is_some() && group.lacks_commits())
+        .then(|| about(group, Kind::GroupLate, Notice, "lacks a first commit", evidence))
 }

@@ -75,6 +75,7 @@ fn name(gap: Gap) -> &'static str {
     match gap {
         Gap::Names => "topics and groups that you may not describe",
         Gap::Groups => "groups whose coordinator is not available",
+        Gap::Histories => "since when records wait for some groups",
         Gap::Disks => "disks",
         Gap::Quorum => "the quorum",
         Gap::Timings => "request times and certificates",

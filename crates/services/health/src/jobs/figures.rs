@@ -1,5 +1,6 @@
-//! The figures and the neighbours of a connector, as the console and `ottla connectors` show them.
+//! The figures, the offsets and the neighbours of a connector, as the console and `ottla connectors` show them.
 
+use ottla_host::setting::nearest;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -39,4 +40,45 @@ pub fn sink_group(name: &str, config: &BTreeMap<String, String>) -> String {
 pub fn dead_letter_topic(config: &BTreeMap<String, String>) -> Option<&str> {
     let named = config.iter().filter(|(name, _)| name.ends_with("errors.deadletterqueue.topic.name"));
     named.map(|(_, topic)| topic.trim()).find(|topic| !topic.is_empty())
+}
+
+/// Returns the line of a trace that says why a task has failed. Java's traces begin with a wrapper, and name it in their last cause.
+pub fn cause_in_trace(trace: &str) -> &str {
+    let cause = trace.lines().rev().find_map(|line| line.strip_prefix("Caused by: "));
+    cause.or(trace.lines().next()).unwrap_or_default()
+}
+
+/// Returns a warning if a setting that the plugin does not declare is close to one that it declares.
+pub fn misspelling<'a>(name: &str, declared: impl IntoIterator<Item = &'a str>) -> Option<String> {
+    let meant = nearest(name, declared).filter(|meant| *meant != name)?;
+    Some(format!("The plugin does not declare the setting {name}. Did you mean {meant}?"))
+}
+
+/// Returns the partition and the offset in a row of a worker's offsets. A sink's are Kafka's, and those of a source are JSON.
+pub fn offset_in_words(row: &Value) -> (String, String) {
+    let (partition, offset) = (&row["partition"], &row["offset"]);
+    match (partition["kafka_topic"].as_str(), offset.get("kafka_offset")) {
+        (Some(topic), Some(offset)) => (format!("{topic}-{}", partition["kafka_partition"]), offset.to_string()),
+        _ => (partition.to_string(), offset.to_string()),
+    }
+}
+
+/// Reads the body of a change of offsets. A worker would take a row without its offset for a deletion, so that is refused.
+pub fn offset_change(text: &str) -> Result<Value, String> {
+    let body: Value = serde_json::from_str(text).map_err(|why| format!("it is not JSON: {why}"))?;
+    let is_whole = |row: &Value| row.get("partition").is_some() && row.get("offset").is_some();
+    match body["offsets"].as_array() {
+        Some(rows) if !rows.is_empty() && rows.iter().all(is_whole) => Ok(body),
+        _ => Err(r#"it must have the form {"offsets": [{"partition": {…}, "offset": {…}}]}"#.to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn offset_is_deleted_only_by_an_explicit_null() {
+        let is_read = |row| super::offset_change(&format!(r#"{{"offsets": [{row}]}}"#)).is_ok();
+        let rows = [r#"{"partition": {}, "offset": null}"#, r#"{"partition": {}, "ofset": {}}"#, ""];
+        assert_eq!(rows.map(is_read), [true, false, false]);
+    }
 }

@@ -8,7 +8,9 @@ mod tables;
 mod tiers;
 
 pub use backups::backup as backup_job;
-pub use figures::{ConnectorFigures, dead_letter_topic, sink_group};
+pub use figures::{
+    ConnectorFigures, cause_in_trace, dead_letter_topic, misspelling, offset_change, offset_in_words, sink_group,
+};
 pub use mirrors::BEHIND_MS as MIRROR_BEHIND_MS;
 
 use crate::facts::Facts;

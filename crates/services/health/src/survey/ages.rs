@@ -3,9 +3,8 @@
 //! The last rounds show that for a recent offset. For an older one, the record is fetched once and its time is remembered.
 //! An offset between two known ones gets a time between theirs until its own fetch has its turn.
 //! The same fetch shows when a small lag consists only of transaction markers, which no consumer receives.
-//! Timestamps may be event times that are old when they are written. The timestamp of a recent record shows by how much.
 
-use crate::facts::{Facts, PartitionFacts, Position};
+use crate::facts::{Facts, PartitionFacts};
 use ottla_client::{Record, TopicPartition};
 use ottla_host::WallClock;
 use std::collections::BTreeMap;
@@ -70,14 +69,6 @@ impl Ages {
             };
             wanted.push((rank, topic, number, offset));
         });
-        for group in &facts.groups {
-            let Some(limit_ms) = group.delay_max_ms else { continue };
-            for position in group.positions.iter().filter(|it| self.may_be_late(it, facts.at.0 - limit_ms)) {
-                let partition = facts.partition(&position.topic, position.partition);
-                let offset = partition.and_then(first_recent);
-                wanted.extend(offset.map(|offset| (1, &*position.topic, position.partition, offset)));
-            }
-        }
         wanted.sort_unstable();
         wanted.dedup();
         wanted
@@ -85,15 +76,6 @@ impl Ages {
             .take(most)
             .map(|(_, topic, number, offset)| (TopicPartition::new(topic, number), offset))
             .collect()
-    }
-
-    /// Returns whether the known times allow that the oldest unread record was written before `time`.
-    fn may_be_late(&self, position: &Position, time: i64) -> bool {
-        let times = self.0.get(&*position.topic).and_then(|times| times.get(position.partition as usize));
-        let below = times.and_then(|times| times.points.iter().rfind(|point| point.offset <= position.next));
-        position.lag > Some(0)
-            && position.written_after < Some(WallClock(time))
-            && below.is_none_or(|point| point.time < time)
     }
 
     /// Forgets the topics that were deleted since the round before, also if they were created again.
@@ -134,7 +116,6 @@ impl Ages {
                 position.lag = position.lag.map(|_| 0);
             }
             position.back_off_ms = times.map_or(0, |times| times.back_off_ms);
-            let backdated_ms = times.zip(partition).and_then(|(times, partition)| times.backdated_ms(partition));
             position.behind_ms = match position.lag {
                 None => None,
                 Some(0) => Some(0),
@@ -142,9 +123,6 @@ impl Ages {
                     partition.and_then(|it| self.age((&position.topic, position.partition), it, position.next, now))
                 }
             };
-            let is_seen = position.lag == Some(0) || partition.is_some_and(|it| is_recent(it, position.next));
-            let waited_ms = position.behind_ms.and_then(|ms| Some(ms - if is_seen { 0 } else { backdated_ms? }));
-            position.written_after = position.written_after.max(waited_ms.map(|ms| WallClock(now - ms.max(0))));
         }
         facts.groups = groups;
         for topic in &mut facts.topics {
@@ -183,12 +161,6 @@ impl Ages {
 }
 
 impl Times {
-    /// Returns the age that the timestamp of a recent record had at least when the record was written.
-    fn backdated_ms(&self, partition: &PartitionFacts) -> Option<i64> {
-        let point = self.points.iter().find(|point| is_recent(partition, point.offset))?;
-        Some(partition.pace.older.0.saturating_sub(point.time).max(0))
-    }
-
     fn has_only_markers(&self, offsets: Range<i64>) -> bool {
         self.markers.contains(&offsets.start) && offsets.end <= self.markers.end
     }
@@ -206,11 +178,6 @@ pub(super) fn back_off_ms(record: &Record<'_>) -> i64 {
 /// Returns whether the end of the partition has passed `offset` during the last rounds.
 fn is_recent(partition: &PartitionFacts, offset: i64) -> bool {
     offset >= partition.pace.older.1
-}
-
-/// Returns the first offset that was written during the last rounds.
-fn first_recent(partition: &PartitionFacts) -> Option<i64> {
-    Some(partition.pace.older.1).filter(|offset| partition.log.is_some_and(|log| (log.start..log.end).contains(offset)))
 }
 
 /// Calls `visit` with the first unread offset of each position that has one.
@@ -259,44 +226,8 @@ mod tests {
         assert_eq!(behind(&mut ages, &mut facts), [None, None]);
         ages.learn(&place, 100, Ok(Found::Record { time_ms: facts.at.0 - 80_000, back_off_ms: 70_000 }));
         assert_eq!(behind(&mut ages, &mut facts), [Some(80_000), Some(40_000)]);
-        assert_eq!(facts.groups[0].positions[0].overdue_ms(), Some(10_000));
+        assert_eq!(facts.groups[0].positions[0].back_off_ms, 70_000);
         assert_eq!(ages.wanted(&facts, 9), [(place, 600)]);
-    }
-
-    fn waited(ages: &mut Ages, facts: &mut Facts) -> Option<i64> {
-        ages.fill(facts);
-        facts.groups[0].positions[0].waited_ms(facts.at)
-    }
-
-    #[test]
-    fn old_event_time_is_no_delay_after_a_group_was_seen_at_the_end() {
-        let mut ages = Ages::default();
-        let mut facts = round(&Facts::default(), 0, 200, &[200]);
-        for second in [20, 40, 60] {
-            ages.fill(&mut facts);
-            facts = round(&facts, second, 900, &[200]);
-        }
-        ages.learn(&TopicPartition::new("t", 0), 200, Ok(Found::Record { time_ms: 1, back_off_ms: 0 }));
-        assert_eq!(waited(&mut ages, &mut facts), Some(60_000));
-        assert_eq!(facts.groups[0].positions[0].behind_ms, Some(facts.at.0 - 1));
-    }
-
-    #[test]
-    fn recent_record_shows_how_old_timestamps_are_when_they_are_written() {
-        let (mut ages, first) = (Ages::default(), round(&Facts::default(), 0, 500, &[200]));
-        let learn = |ages: &mut Ages, offset, age_ms| {
-            ages.learn(
-                &TopicPartition::new("t", 0),
-                offset,
-                Ok(Found::Record { time_ms: first.at.0 - age_ms, back_off_ms: 0 }),
-            );
-        };
-        learn(&mut ages, 200, 3_620_000);
-        let mut second = round(&first, 12, 600, &[200]);
-        Arc::make_mut(&mut second.groups[0]).delay_max_ms = Some(60_000);
-        assert_eq!(ages.wanted(&second, 9), [(TopicPartition::new("t", 0), 500)]);
-        learn(&mut ages, 500, 3_600_000);
-        assert_eq!(waited(&mut ages, &mut second), Some(32_000));
     }
 
     #[test]

@@ -63,7 +63,6 @@ fn positions(known: Option<&GroupFacts>, group: &mut GroupFacts, facts: &Facts) 
         }
         position.lag = unfinished.or(unread).min(unread);
         let known = known.and_then(|known| known.position(&position.topic, position.partition));
-        position.written_after = known.filter(|known| known.next <= position.next).and_then(|it| it.written_after);
         (position.pace, position.rate) =
             Pace::next(known.map(|known| known.pace), (facts.at.0, position.next), RATE_MS);
         if let Some(known) = known.filter(|_| group.members == Some(0)) {

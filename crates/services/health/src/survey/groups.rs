@@ -88,6 +88,7 @@ fn new(listing: &GroupListing, before: &Facts) -> GroupFacts {
         positions: known.map(|known| known.positions.clone()).unwrap_or_default(),
         uncommitted: Vec::new(),
         letters_fault: known.and_then(|known| known.letters_fault.clone()),
+        history: known.and_then(|known| known.history.clone()),
         delay_max_ms: known.and_then(|known| known.delay_max_ms),
     }
 }

@@ -7,6 +7,8 @@ mod compare;
 mod connectors;
 mod controllers;
 mod groups;
+#[cfg(test)]
+mod judge;
 mod letters;
 mod markers;
 mod mirrors;
@@ -116,7 +118,7 @@ impl Rounds {
         self.probes.forget_deleted(&facts);
         Box::pin(self.fetch_times(host, client, &facts)).await;
         self.ages.fill(&mut facts);
-        Box::pin(readers::fill(host, &admin, &mut facts)).await;
+        Box::pin(readers::fill(host, client, &mut facts)).await;
         Ok(facts)
     }
 

@@ -18,6 +18,7 @@ use ottla_metadata::ConfigResource;
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::condition::{BrokerCondition, CONTROLLER, ClockSkew, ConnectionCount, RecordRemoval, StrayLogs};
 use ottla_metadata::controller::check_topic_name;
+use ottla_metadata::reading::REPORT_KEY;
 use ottla_metadata::settings::{Described, Layers, Source, broker, client_metrics, group, mirror, topic};
 use ottla_metadata::tier_notes::{self, OUTLOOK, TOKENS};
 use ottla_wire::ErrorCode;
@@ -100,6 +101,9 @@ fn describe(
                     if is_named(zones::KEY) && call.request.resources.len() == 1 {
                         configs.extend(zone_flows(cx, call));
                     }
+                    if is_named(REPORT_KEY) && call.request.resources.len() == 1 {
+                        configs.extend(group_histories(cx, call));
+                    }
                     let tiered = cx.partitions.remote.as_ref().filter(|_| is_named(OUTLOOK));
                     configs.extend(tiered.map(|reader| unlisted(OUTLOOK, reader.tier.outlook())));
                     // Like Kafka's rates, it is listed only if it is set. Tools name it to learn that there are mirrors.
@@ -170,6 +174,24 @@ fn zone_flows(cx: &RequestContext, call: &Call<'_, DescribeConfigsRequest<'_>>) 
     listing::pieces(&text.unwrap_or_default()).into_iter().map(|piece| unlisted(zones::KEY, piece))
 }
 
+/// The text begins with an empty line, so that a broker without groups differs from one without histories.
+fn group_histories(
+    cx: &RequestContext,
+    call: &Call<'_, DescribeConfigsRequest<'_>>,
+) -> impl Iterator<Item = Described> {
+    let mut text = "\n".to_owned();
+    for mut report in cx.coordinators.group_reports() {
+        if cx.access.shows(call.peer, Operation::Describe, Resource::Group(&report.group)) {
+            report
+                .history
+                .topics
+                .retain(|topic, _| cx.access.shows(call.peer, Operation::Describe, Resource::Topic(topic)));
+            text += &format!("{report}\n");
+        }
+    }
+    listing::pieces(&text).into_iter().map(|piece| unlisted(REPORT_KEY, piece))
+}
+
 fn unlisted(name: &'static str, value: String) -> Described {
     Described {
         name: name.into(),
@@ -210,7 +232,6 @@ fn condition(cx: &RequestContext) -> BrokerCondition {
             .map(|doubt| ClockSkew { ahead_ms: now.0.saturating_sub(doubt.expected.0), has_jumped: doubt.has_jumped }),
         time_ms: Some(now.0),
         ids: cx.coordinators.ids.report().into_iter().chain([cx.cluster.control.memory_of(&image)]).collect(),
-        desertions: cx.coordinators.presence.lock().desertions(cx.host.clock.monotonic()),
         share_skips: cx.shares.meters().skipping_groups(now),
         hung_dirs: storage.hung_dirs(),
         journal_bytes: others.as_ref().map(|others| others.journal_bytes.cast_signed()),

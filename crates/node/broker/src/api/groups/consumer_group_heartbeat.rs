@@ -48,7 +48,7 @@ pub(crate) async fn handle<'a>(
         return refused(code, None);
     }
     if call.request.member_epoch == -1 {
-        cx.coordinators.note_leave(&call.request.group_id);
+        cx.coordinators.note_leave(&call.request.group_id).await;
     }
     if call.request.member_epoch == 0
         && let Err(code) = cx

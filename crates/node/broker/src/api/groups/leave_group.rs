@@ -36,7 +36,7 @@ async fn left(cx: &RequestContext, call: &Call<'_, LeaveGroupRequest<'_>>) -> Re
     } else {
         vec![(identity(&request.member_id, None), Arc::from("not provided"))]
     };
-    cx.coordinators.note_leave(&request.group_id);
+    cx.coordinators.note_leave(&request.group_id).await;
     let leave = Leave { group: Arc::from(&*request.group_id), members };
     match cx.coordinators.group(&request.group_id, Command::Classic(classic::Command::Leave(leave))).await {
         Ok(Answer::Classic(classic::Answer::Left(left))) => Ok(left.members),

@@ -46,7 +46,7 @@ async fn check(cx: &RequestContext, call: &Beating<'_>) -> Result<(), ErrorCode>
         return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     }
     if call.request.member_epoch == -1 {
-        cx.coordinators.note_leave(&call.request.group_id);
+        cx.coordinators.note_leave(&call.request.group_id).await;
     }
     // The last start offsets of a planned switch can be set only while the group has no members.
     if call.request.member_epoch == 0 {

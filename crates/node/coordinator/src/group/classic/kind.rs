@@ -35,8 +35,8 @@ impl GroupKind for ClassicGroup {
         self.members.len()
     }
 
-    fn keeps_closed_members(&self) -> bool {
-        !self.instances.is_empty() || self.head.protocol.as_deref() == Some("stream")
+    fn subscriptions(&self) -> Option<Vec<Arc<str>>> {
+        Some(self.head.subscribed.as_ref()?.iter().cloned().collect())
     }
 
     fn is_empty(&self) -> bool {

@@ -35,8 +35,8 @@ impl GroupKind for ConsumerGroup {
         self.members.len()
     }
 
-    fn keeps_closed_members(&self) -> bool {
-        !self.statics.is_empty()
+    fn subscriptions(&self) -> Option<Vec<Arc<str>>> {
+        Some(self.topics.keys().cloned().collect())
     }
 
     /// A subscription is by name or by a pattern.

@@ -7,7 +7,8 @@ use crate::memory::{Addition, Footprint, GROUP_BYTES, MEMBER_BYTES, OFFSET_BYTES
 impl Footprint for Groups {
     fn memory_bytes(&self) -> usize {
         let groups = self.groups.iter().map(|(id, group)| GROUP_BYTES + id.len() + group.memory_bytes());
-        groups.sum::<usize>() + self.offsets.memory_bytes()
+        let histories = self.histories.values().map(|text| text.len());
+        groups.chain(histories).sum::<usize>() + self.offsets.memory_bytes()
     }
 }
 

@@ -2,11 +2,14 @@
 
 mod classic;
 mod consumer;
+mod histories;
 mod memory;
 mod offsets;
 mod share;
 mod streams;
 mod survey;
+
+pub use histories::GroupReading;
 
 use super::classic::ClassicGroup;
 use super::consumer::ConsumerGroup;
@@ -35,6 +38,7 @@ pub struct Groups {
     has_followed: bool,
     groups: BTreeMap<Arc<str>, Box<dyn GroupKind>>,
     offsets: Offsets,
+    histories: BTreeMap<Arc<str>, Arc<str>>,
     claims: Claims,
     connections: Connections,
     timers: Timers,
@@ -50,6 +54,7 @@ impl Groups {
             has_followed: false,
             groups: BTreeMap::new(),
             offsets: Offsets::default(),
+            histories: BTreeMap::new(),
             claims: Claims::default(),
             connections: Connections::default(),
             timers: Timers::default(),
@@ -140,6 +145,7 @@ impl Machine for Groups {
             | Command::DescribeStreams(_)
             | Command::List { .. }
             | Command::Survey(_)
+            | Command::StoreHistory(..)
             | Command::Delete(_)
             | Command::Image(_)
             | Command::Due(_) => false,
@@ -162,6 +168,7 @@ impl Machine for Groups {
             | Command::Consumer(_)
             | Command::Streams(_)
             | Command::Offsets(_)
+            | Command::StoreHistory(..)
             | Command::Delete(_)
             | Command::Image(_)
             | Command::Due(_) => Awaits::Everything,
@@ -200,6 +207,7 @@ impl Machine for Groups {
             Command::DescribeClassic(groups) => Decision::answer(ticket, Ok(self.describe_classic(&groups))),
             Command::List { states, types } => Decision::answer(ticket, Ok(self.list(&states, &types))),
             Command::Survey(after) => Decision::answer(ticket, Ok(self.survey(after.as_ref()))),
+            Command::StoreHistory(group, text) => self.store_history(group, text, ticket),
             Command::Delete(group) => {
                 self.delete_share_state(&group, ticket, now).unwrap_or_else(|| self.delete(&group, ticket))
             }
@@ -216,6 +224,7 @@ impl Machine for Groups {
         match change {
             Change::Transactional(producer, epoch, _) => Origin::Transaction(*producer, *epoch),
             Change::Record(_)
+            | Change::History(..)
             | Change::Classic(..)
             | Change::Share(..)
             | Change::Consumer(..)
@@ -229,6 +238,7 @@ impl Machine for Groups {
 
     fn replay(&mut self, change: Change) {
         match change {
+            Change::History(group, text) => self.replay_history(group, text),
             Change::Claim(producer, claim) => self.claims.put(producer, claim),
             Change::Arrived(commit) => self.connections.note(&commit),
             Change::Transactional(producer, epoch, Record::Offset(key, value)) => {
@@ -253,7 +263,7 @@ impl Machine for Groups {
             Some(Record::Classic(key, Some(value))) => self.load_classic(&key, &value),
             Some(Record::Classic(key, None)) => self.replay_classic(&key, None),
             Some(record) => self.replay_group(&record),
-            None => {}
+            None => self.load_history(key, value),
         }
         Ok(())
     }
@@ -273,6 +283,7 @@ impl Machine for Groups {
             Change::Record(record) | Change::Transactional(_, _, record) => {
                 record.encode().map(Some).map_err(|_| Refused::TooLarge)
             }
+            Change::History(group, text) => Ok(Some(histories::encode(group, text.as_deref()))),
             Change::Image(_)
             | Change::Classic(..)
             | Change::Share(..)

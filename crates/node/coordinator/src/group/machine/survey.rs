@@ -1,8 +1,8 @@
 //! Lists all groups, and their offsets. Offsets come in pages, so that other commands run in between.
 
 use super::Groups;
+use crate::group::Answer;
 use crate::group::command::{Survey, Surveyed};
-use crate::group::{Answer, GroupKind};
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -11,11 +11,6 @@ use std::sync::Arc;
 const PAGE_MAX: (usize, usize) = (1000, 5000);
 
 impl Groups {
-    /// Returns each group with its id.
-    pub fn all(&self) -> impl Iterator<Item = (&Arc<str>, &dyn GroupKind)> {
-        self.groups.iter().map(|(id, group)| (id, &**group))
-    }
-
     /// ListGroups; `states` and `types` in lower case, empty for all.
     pub(super) fn list(&self, states: &BTreeSet<String>, types: &BTreeSet<String>) -> Answer {
         let wanted = |names: &BTreeSet<String>, name: &str| names.is_empty() || names.contains(&name.to_lowercase());

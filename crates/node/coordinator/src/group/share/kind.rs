@@ -36,6 +36,10 @@ impl GroupKind for ShareGroup {
         false
     }
 
+    fn subscriptions(&self) -> Option<Vec<Arc<str>>> {
+        Some(self.subscribers.keys().cloned().collect())
+    }
+
     fn is_subscribed(&self, topic: &str) -> bool {
         self.subscribers.contains_key(topic)
     }

@@ -61,8 +61,8 @@ impl GroupKind for StreamsGroup {
         self.members.len()
     }
 
-    fn keeps_closed_members(&self) -> bool {
-        true
+    fn subscriptions(&self) -> Option<Vec<Arc<str>>> {
+        Some(self.topology.as_ref()?.read_topics().map(Arc::from).collect())
     }
 
     fn is_subscribed(&self, topic: &str) -> bool {

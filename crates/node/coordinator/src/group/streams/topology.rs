@@ -69,6 +69,11 @@ impl Topology {
         self.readers.get(topic)
     }
 
+    /// Returns the topics that its tasks read.
+    pub(super) fn read_topics(&self) -> impl Iterator<Item = &str> {
+        self.readers.keys().map(String::as_str)
+    }
+
     /// Returns the topics that must exist before tasks are assigned.
     pub(super) fn required_topics(&self) -> BTreeSet<&str> {
         let changelogs = self.subtopologies.values().flat_map(|one| &one.state_changelog_topics);

@@ -20,6 +20,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("ottla.telemetry.headers", Kind::Password, "").null().low().doc("HTTP headers for requests to ottla.telemetry.endpoint, as name=value pairs separated by commas."),
     Setting::new("ottla.telemetry.ssl.truststore.location", Kind::String, "").null().low().doc("PEM file with the CA certificates for an https:// URL in ottla.telemetry.endpoint. Defaults to those of the system."),
     Setting::new("ottla.health.interval.ms", Kind::Int, "15000").valid(Valid::AtLeast(0)).low().doc("Least time between two surveys of the cluster for the metric ottla_health_findings. They run only while the metrics are scraped; 0 turns them off."),
+    Setting::new("ottla.health.group.delays", Kind::List, "").cluster_wide().doc("Time for which records may wait for groups without an ottla.health.delay.max.ms, as `billing-*:60000,*:900000`. The first pattern that matches the name of a group decides; -1 leaves the group to the usual rules."),
     Setting::new("ottla.traces.endpoint", Kind::String, "").low().doc("URL to which traces of sampled requests are sent by OTLP over HTTP, such as http://localhost:4318/v1/traces; empty for none."),
     Setting::new("ottla.traces.per.second", Kind::Int, "10").valid(Valid::Between(1, 1000)).low().doc("Maximum number of requests that are traced per second."),
     Setting::new("ottla.traces.min.duration.ms", Kind::Int, "0").valid(Valid::AtLeast(0)).low().doc("Only requests that take at least this time are traced. The time for which a fetch waits for records is not counted."),

@@ -18,6 +18,7 @@ use ottla_host::setting::{Fault, Value};
 use ottla_wire::ids::BrokerId;
 use ottla_wire::sasl::token::TokenKey;
 
+use super::delays::{GROUP_DELAYS, GroupDelays};
 use super::subnets::{RACK_SUBNETS, RackSubnets};
 use super::{BrokerConfig, HttpListener, NetworkLimits, Roles, TaskTimes, TokensConfig, TopicDefaults, Windows};
 use crate::settings::broker;
@@ -122,6 +123,7 @@ pub(super) fn build(given: &Configs, plugins: &Configs, mut warnings: Vec<String
         rack: read.text("broker.rack"),
         reads_by_rack: selection::reads_by_rack(read)?,
         rack_subnets: RackSubnets::parse(&read.text(RACK_SUBNETS).unwrap_or_default())?,
+        group_delays: GroupDelays::parse(&read.text(GROUP_DELAYS).unwrap_or_default())?,
         inter_broker_listener,
         metadata_log_dir: read.text("metadata.log.dir").unwrap_or_else(|| first.clone()),
         log_dirs,

@@ -11,7 +11,7 @@ mod state;
 pub(crate) use arguments::Arguments;
 
 use super::deletion;
-use super::ended::{Ended, print_error};
+use super::ended::{Ended, check_change, print_error};
 use crate::connection::Trouble;
 use crate::failure::Failure;
 use crate::output;
@@ -24,7 +24,8 @@ const CONSUMERS: &str = "consumer";
 
 /// Does what the one action option says.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    Ended::finish(arguments.check().and_then(|()| act(arguments)), "consumer")
+    Ended::finish(arguments.check().and_then(|()| act(arguments)), "consumer")?;
+    check_change(&arguments.options)
 }
 
 fn act(arguments: &Arguments) -> Result<(), Ended> {

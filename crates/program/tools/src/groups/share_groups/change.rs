@@ -3,7 +3,7 @@
 use super::{Arguments, KIND, chosen};
 use crate::connection::Trouble;
 use crate::groups::deletion::Report;
-use crate::groups::ended::{Ended, print_error, usage};
+use crate::groups::ended::{Ended, note_refusal, print_error, usage};
 use crate::groups::listing::listed;
 use crate::groups::reset::{self, Plan, plan};
 use crate::groups::table::{self, Column, WIDE};
@@ -43,7 +43,7 @@ pub(super) fn delete_offsets(admin: &Admin, arguments: &Arguments) -> Result<(),
     };
     if let Some(trouble) = results.values().find_map(|result| result.clone().err()).map(Trouble::from) {
         match trouble.code() {
-            Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {}
+            Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => note_refusal(),
             Some(
                 ErrorCode::INVALID_GROUP_ID
                 | ErrorCode::GROUP_ID_NOT_FOUND

@@ -22,11 +22,12 @@ const KIND: &str = "Share";
 /// The states that a share group may be in.
 const STATES: [&str; 3] = ["Stable", "Dead", "Empty"];
 
-/// Does what the one action option says. Kafka's actions end with 0 even if they fail; --inspect and --redrive end with 1 then.
+/// Does what the one action option says. Kafka's tool lacks --inspect and --redrive, so their failures always end with 1.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Ended::finish(arguments.check(), "share")?;
     if !arguments.inspect && !arguments.redrive {
-        return Ended::finish(act(arguments), "share");
+        Ended::finish(act(arguments), "share")?;
+        return super::ended::check_change(&arguments.options);
     }
     let timeout = arguments.options.timeout()?;
     let client = arguments.options.bootstrap.client(&arguments.options.properties()?, timeout)?;

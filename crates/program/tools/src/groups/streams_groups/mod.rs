@@ -18,7 +18,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     arguments.check().and_then(|()| act(arguments)).map_err(|ended| match ended {
         Ended::Usage(text) => Failure::new(text),
         Ended::Failed(text) => Failure::new(format!("Executing streams group command failed due to {text}")),
-    })
+    })?;
+    super::ended::check_change(&arguments.options)
 }
 
 fn act(arguments: &Arguments) -> Result<(), Ended> {

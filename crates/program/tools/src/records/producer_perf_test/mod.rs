@@ -26,7 +26,7 @@ const TRANSACTION_DURATION_MS: u64 = 3000;
 #[command(group = clap::ArgGroup::new("payload").required(true).args(["record_size", "payload_file", "payload_monotonic"]))]
 pub struct Arguments {
     /// Brokers to connect to, `host:port,…`.
-    #[arg(long)]
+    #[arg(long, short = 'b')]
     bootstrap_server: Option<String>,
     /// The topic to send to.
     #[arg(long)]

@@ -5,7 +5,7 @@ use crate::output;
 use crate::terminal::rest::{RestServer, cell};
 use ottla_client::Wait;
 use ottla_client::admin::Lag;
-use ottla_health::jobs::{ConnectorFigures, dead_letter_topic, sink_group};
+use ottla_health::jobs::{ConnectorFigures, cause_in_trace, dead_letter_topic, sink_group};
 use ottla_net::http::Method;
 use serde_json::{Value, json};
 
@@ -36,11 +36,13 @@ pub(super) fn read(server: &RestServer<'_>, path: &str, status: &Value, brokers:
     let figures = tasks.as_deref().and_then(ConnectorFigures::of_tasks);
     let config: Option<Properties> = get("config").and_then(|config| serde_json::from_value(config).ok());
     let group = config.as_ref().filter(|_| status["type"] == "sink").map(|config| sink_group(name, config));
+    let parts = status["tasks"].as_array().into_iter().flatten().chain([&status["connector"]]);
+    let failure = parts.filter(|part| part["state"] == "FAILED").find_map(|part| part["trace"].as_str());
     json!({
         "records_per_second": figures.as_ref().and_then(|it| Some((it.records_per_second? * 100.0).round() / 100.0)),
         "read": figures.as_ref().map(|it| it.read),
         "skipped": figures.as_ref().map(|it| it.skipped),
-        "last_error": figures.and_then(|it| it.last_error),
+        "last_error": failure.map(|trace| cause_in_trace(trace).to_owned()).or(figures.and_then(|it| it.last_error)),
         "lag": group.as_deref().zip(brokers).and_then(|(group, brokers)| lag(group, brokers.clone())),
         "group": group,
         "topics": get("topics").map(|topics| topics[name]["topics"].clone()),

@@ -1,6 +1,8 @@
 //! `ottla connectors`: the connectors of Ottla's or Kafka's Connect.
 
+mod config;
 mod flow;
+mod offsets;
 
 use super::endpoints::{CONNECT_URL, ConnectOption, connect_nodes};
 use super::rest::{RestServer, cell, printable_lines, segment};
@@ -9,12 +11,15 @@ use crate::failure::{Failure, While};
 use crate::output::{self, json};
 use ottla_host::real::Runtime;
 use ottla_net::http::{Method, StatusCode};
-use serde_json::{Map, Value, json};
-use std::path::{Path, PathBuf};
+use serde_json::{Value, json};
+use std::io::Read;
+use std::path::Path;
 
-/// List, apply, pause, resume, restart and delete connectors.
+const INPUT_BYTES_MAX: u64 = 16 << 20;
+
+/// List, validate, apply, pause, stop, restart and delete connectors, and move their offsets.
 #[derive(clap::Args, Debug)]
-#[command(mut_args(|option| option.global(true)), mut_arg("bootstrap_server", |option| option.short('b')))]
+#[command(mut_args(|option| option.global(true)))]
 pub struct Arguments {
     #[command(flatten)]
     bootstrap: Bootstrap,
@@ -30,16 +35,16 @@ enum Command {
     List,
     /// Print the state of a connector and of each task, why one has failed, and its rate, lag and skipped records.
     Status(Named),
+    /// Print the settings of a connector as JSON, which apply takes.
+    Config(Named),
+    /// Say whether the workers would take a config, and warn of settings that its plugin lacks. It ends with 1 if not.
+    Validate(config::ConfigFile),
     /// Create a connector from a file, or replace its settings.
-    Apply {
-        /// Properties, or JSON with the settings or with "name" and "config".
-        file: PathBuf,
-        /// The name of the connector, if the file has none.
-        #[arg(long)]
-        name: Option<String>,
-    },
+    Apply(config::ConfigFile),
     /// Pause a connector and its tasks.
     Pause(Named),
+    /// Stop a connector and end its tasks, so that its offsets can be changed.
+    Stop(Named),
     /// Resume a connector that is paused or stopped.
     Resume(Named),
     /// Restart a connector and its tasks.
@@ -50,13 +55,19 @@ enum Command {
         #[arg(long)]
         only_failed: bool,
     },
+    /// Print how far a connector has read.
+    Offsets(Named),
+    /// Change offsets of a stopped connector.
+    AlterOffsets(offsets::OffsetsChange),
+    /// Delete all offsets of a stopped connector, so that it begins anew.
+    ResetOffsets(Named),
     /// Delete a connector. Its offsets and its topics stay.
     Delete(Named),
 }
 
 #[derive(clap::Args, Debug)]
 struct Named {
-    /// The name of the connector. Except for delete, the name of a view or a stored query will do.
+    /// The name of the connector. Except for delete and reset-offsets, the name of a view or a stored query will do.
     name: String,
 }
 
@@ -73,7 +84,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             let has_brokers = arguments.bootstrap.names_brokers() || !settings.contains_key(CONNECT_URL);
             return status(&server, &connector_of(&server, name)?, has_brokers.then_some(&settings));
         }
-        Command::Apply { file, name } => return apply(&server, file, name.as_deref()),
+        Command::Config(Named { name }) => return config::show(&server, &connector_of(&server, name)?),
+        Command::Validate(file) => return config::validate(&server, file),
+        Command::Apply(file) => return config::apply(&server, file),
+        Command::Offsets(Named { name }) => return offsets::show(&server, &connector_of(&server, name)?),
+        Command::AlterOffsets(change) => return offsets::alter(&server, change),
+        Command::ResetOffsets(Named { name }) => return offsets::reset(&server, name),
+        Command::Stop(connector) => (connector, Method::PUT, "/stop".to_owned(), "Stopping"),
         Command::Pause(connector) => (connector, Method::PUT, "/pause".to_owned(), "Pausing"),
         Command::Resume(connector) => (connector, Method::PUT, "/resume".to_owned(), "Resuming"),
         Command::Restart { connector, only_failed } => {
@@ -169,53 +186,16 @@ fn status(server: &RestServer<'_>, name: &str, brokers: Option<&Properties>) -> 
     Ok(())
 }
 
-fn apply(server: &RestServer<'_>, file: &Path, name: Option<&str>) -> Result<(), Failure> {
-    let (name, config) = definition(&crate::text::read(file)?, name).during(|| format!("use {}", file.display()))?;
-    let reply = server.send(Method::PUT, &format!("{}/config", path(&name)?), Some(&config.into()))?;
-    let done = if reply.status == StatusCode::CREATED { "Created" } else { "Updated" };
-    server.accepted(reply)?;
-    output::line(format_args!("{done} the connector {name}."));
-    Ok(())
-}
-
-/// Returns the name and the settings of a connector. Nothing in the file is left out.
-fn definition(text: &str, given: Option<&str>) -> Result<(String, Map<String, Value>), String> {
-    let mut config: Map<String, Value> = match text.trim_start().starts_with('{') {
-        true => serde_json::from_str(text).map_err(|why| format!("it is not JSON: {why}"))?,
-        false => {
-            let properties = ottla_host::properties::parse(text).map_err(|why| why.to_string())?;
-            properties.into_iter().map(|(name, value)| (name, value.into())).collect()
-        }
-    };
-    let mut names: Vec<Value> = given.map(Value::from).into_iter().chain(config.get("name").cloned()).collect();
-    if let Some(inner) = config.get("config").and_then(Value::as_object).cloned() {
-        // The last two are what Connect adds when it describes a connector.
-        if let Some(other) = config.keys().find(|it| !matches!(it.as_str(), "name" | "config" | "tasks" | "type")) {
-            return Err(format!("{other} stands outside of config; move or remove it"));
-        }
-        names.extend(inner.get("name").cloned());
-        config = inner;
+/// Returns the text of a file, or of standard input for `-`, with its name in a sentence.
+fn read_input(file: &Path) -> Result<(String, String), Failure> {
+    if file != Path::new("-") {
+        return Ok((crate::text::read(file)?, file.display().to_string()));
     }
-    names.dedup();
-    match &names[..] {
-        [Value::String(name)] => Ok((name.clone(), config)),
-        [first, second, ..] => Err(format!("the connector has the two names {first} and {second}")),
-        _ => Err("the connector has no name; add the setting name, or --name".to_owned()),
+    let doing = || "read standard input".to_owned();
+    let mut bytes = Vec::new();
+    std::io::stdin().take(INPUT_BYTES_MAX + 1).read_to_end(&mut bytes).during(doing)?;
+    if bytes.len() as u64 > INPUT_BYTES_MAX {
+        return Err(Failure::new("standard input has more than 16 MiB, which no worker takes"));
     }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::definition;
-
-    #[test]
-    fn file_has_one_name_and_nothing_is_left_out() {
-        for text in ["name=a\ntopics=t", r#"{"name":"a","topics":"t"}"#, r#"{"name":"a","config":{"topics":"t"}}"#] {
-            let (name, config) = definition(text, None).unwrap();
-            assert_eq!((name.as_str(), config["topics"].as_str()), ("a", Some("t")));
-            assert!(definition(text, Some("b")).unwrap_err().contains("two names"));
-        }
-        assert!(definition("topics=t", None).unwrap_err().contains("--name"));
-        assert!(definition(r#"{"name":"a","config":{},"initial_state":"PAUSED"}"#, None).is_err());
-    }
+    Ok((ottla_host::text::decode(&bytes).during(doing)?, "standard input".to_owned()))
 }

@@ -1,4 +1,4 @@
-//! A connector is paused, resumed, restarted or deleted.
+//! A connector is paused, stopped, resumed, restarted or deleted.
 
 use super::page::link;
 use crate::pages::sections::action::{Question, lacks};
@@ -12,6 +12,10 @@ use ottla_net::http::Method;
 
 pub(super) async fn pause(cx: &PageContext) -> Outcome {
     steer(cx, Method::PUT, "/connectors/*/pause", "is being paused").await
+}
+
+pub(super) async fn stop(cx: &PageContext) -> Outcome {
+    steer(cx, Method::PUT, "/connectors/*/stop", "is being stopped").await
 }
 
 pub(super) async fn resume(cx: &PageContext) -> Outcome {

@@ -3,6 +3,7 @@
 //! No page holds a secret. A secret field that is left empty keeps the stored value.
 
 use super::page::link;
+use super::purposes::purpose;
 use crate::pages::sections::guard;
 use crate::pages::topics::change::pairs;
 use crate::parts::PageAddress;
@@ -13,6 +14,7 @@ use crate::services::connect::{CLASS, Checked, JAVA, Plugin, RUNTIME, Side, Work
 use crate::services::{Call, ServiceError};
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
+use ottla_health::jobs::misspelling;
 use ottla_host::secrets::{Config, Secrets};
 use ottla_host::text::unix_lines;
 use ottla_net::http::{Method, StatusCode};
@@ -104,7 +106,14 @@ impl Draft {
         // A removed setting keeps its empty field, or the next form would bring it back.
         let removed = self.stored.keys().filter(|name| !self.config.contains_key(*name));
         let unknown = self.config.keys().chain(removed).filter(|name| settings.iter().all(|row| row.name != **name));
-        let unknown: Vec<Checked> = unknown.map(|name| Checked { name: name.clone(), ..Checked::default() }).collect();
+        let warning = |name: &String| {
+            misspelling(name, settings.iter().map(|row| &*row.name)).filter(|_| self.config.contains_key(name))
+        };
+        let unknown = Vec::from_iter(unknown.map(|name| Checked {
+            name: name.clone(),
+            warning: warning(name),
+            ..Checked::default()
+        }));
         settings.extend(unknown);
         settings.retain(|row| {
             row.name != CLASS && (row.name != NAME || self.connector.is_none()) || !row.errors.is_empty()
@@ -138,7 +147,7 @@ impl Draft {
     }
 }
 
-fn hidden(error: ServiceError, secrets: &Secrets) -> Problem {
+pub(super) fn hidden(error: ServiceError, secrets: &Secrets) -> Problem {
     let mut problem = Problem::from(error);
     problem.text = secrets.hide_in_text(&problem.text);
     problem
@@ -147,7 +156,10 @@ fn hidden(error: ServiceError, secrets: &Secrets) -> Problem {
 pub(super) async fn ask_new(cx: &PageContext) -> Outcome {
     let workers = writable(cx).await?;
     if cx.query("class").is_empty() {
-        return Ok(render_plugins(&cx.place, &workers.plugins().await?).into());
+        let mut plugins = workers.plugins().await?;
+        // Only SQL can write the config of a query.
+        plugins.retain(|plugin| plugin.class != ottla_sql::CONNECTOR_CLASS);
+        return Ok(render_plugins(&cx.place, &plugins).into());
     }
     let mut draft = Draft::open(workers, None, cx.query("class")).await?;
     if cx.query("runtime") == JAVA {
@@ -193,18 +205,20 @@ async fn save(cx: &PageContext, connector: Option<&str>) -> Outcome {
     cx.audit(name);
     workers.service.send(&cx.host, &draft.call(&draft.config)).await.map_err(|error| hidden(error, &secrets))?;
     let command = guard::curl(workers.service, &draft.call(&secrets.hide_in_config(&draft.config)));
-    Ok(Answer::done(link(&cx.place, name), format!("The config of {name} is saved."), command))
+    let warnings = data.rows.iter().filter_map(|row| row.setting.warning.as_deref());
+    let sentences = warnings.fold(format!("The config of {name} is saved."), |text, warning| text + " " + warning);
+    Ok(Answer::done(link(&cx.place, name), sentences, command))
 }
 
 pub(super) fn render_plugins(place: &PageAddress, plugins: &[Plugin]) -> Page {
     let rows = html! {
-        @for plugin @ Plugin { class, kind, version, .. } in plugins {
+        @for plugin @ Plugin { class, version, .. } in plugins {
             tr {
                 td.name {
                     a.link href=(place.with(&[("class", class), ("runtime", runtime(plugin, plugins))])) { (visible(simple_name(class))) }
                     @if let Some(remark) = remark(plugin, plugins) { " " small.quiet { (visible(&remark)) } }
                 }
-                td { @if kind == "sink" { "writes from topics to another system" } @else { "reads from another system into topics" } }
+                td { (purpose(plugin)) }
                 td.wide.quiet { (visible(class)) }
                 td.wide.quiet { (visible(version)) }
             }
@@ -322,6 +336,7 @@ fn field(Row { setting, value }: &Row, stage: Stage) -> Markup {
                 (field.value(text).text())
             },
         }
+        @if let Some(warning) = &setting.warning { p.warn.reason { (visible(warning)) } }
         @if stage == Stage::Checked || value.is_some() { @for error in &setting.errors { p.bad.reason { (visible(error)) } } }
     }
 }

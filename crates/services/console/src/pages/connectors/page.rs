@@ -9,7 +9,7 @@ use crate::parts::{PageAddress, form, segment};
 use crate::services::connect::{Connector, Job};
 use crate::visit::{Outcome, Page, PageContext};
 use maud::{Markup, html};
-use ottla_health::jobs::{ConnectorFigures, dead_letter_topic, sink_group};
+use ottla_health::jobs::{ConnectorFigures, cause_in_trace, dead_letter_topic, sink_group};
 use ottla_host::secrets::Config;
 use std::sync::Arc;
 
@@ -157,7 +157,12 @@ fn buttons(place: &PageAddress, connector: &Connector) -> Markup {
             } @else {
                 (button("pause", "Pause", html! {}))
             }
-            @if connector.state() != "stopped" { (button("restart", "Restart", html! {})) }
+            @if connector.state() == "stopped" {
+                a.button href={ (base) "/offsets" } { "Change the offsets…" }
+            } @else {
+                (button("stop", "Stop", html! {}))
+                (button("restart", "Restart", html! {}))
+            }
             a.button href={ (base) "/config" } { "Change the config…" }
             a.button href={ (base) "/delete" } { "Delete…" }
         }
@@ -168,11 +173,9 @@ fn title(job: &Job) -> String {
     job.task.map_or_else(|| "The connector".to_owned(), |task| format!("Task {task}"))
 }
 
-/// Java's traces begin with a wrapper, and name the reason in their last cause.
 fn trace(job: &Job) -> Markup {
     let trace: String = job.trace.chars().take(TRACE_CHARS).collect();
-    let cause = job.trace.lines().rev().find_map(|line| line.strip_prefix("Caused by: "));
-    let reason: String = cause.or(trace.lines().next()).unwrap_or_default().chars().take(TRACE_CHARS).collect();
+    let reason: String = cause_in_trace(&job.trace).chars().take(TRACE_CHARS).collect();
     html! {
         h2.bad { (title(job)) @if job.has_failed() { " has failed" } @else { " has reported an error" } }
         p.reason { (visible(&reason)) }

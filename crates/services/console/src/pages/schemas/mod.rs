@@ -1,5 +1,6 @@
 //! Schemas: the subjects of a registry, their versions with differences, new versions, and deletions.
 
+mod compatibility;
 mod delete;
 mod difference;
 pub(super) mod list;
@@ -18,6 +19,8 @@ use crate::visit::Route;
 pub(super) const ROUTES: &[Route] = &[
     Route::page("/schemas", |cx| Box::pin(list::show(cx))),
     Route::page("/schemas/{name}", |cx| Box::pin(subject::show(cx))),
+    Route::page("/schemas/{name}/compatibility", |cx| Box::pin(compatibility::ask(cx))),
+    Route::action("/schemas/{name}/compatibility", "change compatibility", |cx| Box::pin(compatibility::change(cx))),
     Route::page("/schemas/{name}/delete", |cx| Box::pin(delete::ask(cx))),
     Route::action("/schemas/{name}/delete", "delete subject", |cx| Box::pin(delete::delete(cx))),
     Route::page("/schemas/{name}/versions/{version}/delete", |cx| Box::pin(delete::ask(cx))),

@@ -14,6 +14,16 @@ use ottla_schema::client::stored::Version;
 
 /// Versions that the page links to, around the one that it shows.
 const LINKS_MAX: usize = 30;
+/// Each compatibility with its rule.
+pub(super) const LEVELS: [(&str, &str); 7] = [
+    ("BACKWARD", "A new version must be able to read data written with the previous version."),
+    ("BACKWARD_TRANSITIVE", "A new version must be able to read data written with any earlier version."),
+    ("FORWARD", "The previous version must be able to read data written with a new version."),
+    ("FORWARD_TRANSITIVE", "Every earlier version must be able to read data written with a new version."),
+    ("FULL", "A new version and the previous version must be able to read each other's data."),
+    ("FULL_TRANSITIVE", "A new version and every earlier version must be able to read each other's data."),
+    ("NONE", "New versions are not checked for compatibility."),
+];
 
 pub(super) struct Data {
     pub(super) numbers: Vec<i32>,
@@ -69,6 +79,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
         @if place.may_change && data.may_write {
             div.buttons {
                 a.button href={ (place.link("/new-schema")) "?subject=" (escape(subject)) } { "New version…" }
+                a.button href={ (link(place, subject)) "/compatibility" } { "Compatibility…" }
                 a.button href={ (link(place, subject)) "/versions/" (number) "/delete" } { "Delete version " (number) "…" }
                 a.button href={ (link(place, subject)) "/delete" } { "Delete the subject…" }
             }
@@ -103,16 +114,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
 }
 
 fn rule(compatibility: &str) -> &'static str {
-    match compatibility {
-        "BACKWARD" => "A new version must be able to read data written with the previous version.",
-        "BACKWARD_TRANSITIVE" => "A new version must be able to read data written with any earlier version.",
-        "FORWARD" => "The previous version must be able to read data written with a new version.",
-        "FORWARD_TRANSITIVE" => "Every earlier version must be able to read data written with a new version.",
-        "FULL" => "A new version and the previous version must be able to read each other's data.",
-        "FULL_TRANSITIVE" => "A new version and every earlier version must be able to read each other's data.",
-        "NONE" => "New versions are not checked for compatibility.",
-        _ => "",
-    }
+    LEVELS.iter().find(|(level, _)| *level == compatibility).map_or("", |(_, rule)| rule)
 }
 
 fn versions(place: &PageAddress, data: &Data, parameter: &str, chosen: i32) -> Markup {

@@ -208,6 +208,7 @@ impl Scene {
             | Change::Transactional(..)
             | Change::Claim(..)
             | Change::Arrived(_)
+            | Change::History(..)
             | Change::Classic(..)
             | Change::Consumer(..)
             | Change::Streams(..)

@@ -1,0 +1,119 @@
+//! For how long records have waited for a group, from the history that its coordinator reports.
+
+use super::{Facts, GroupFacts, GroupKind, Position};
+use ottla_balance::tables::GROUP_PREFIX;
+use ottla_metadata::reading::{Backlog, TopicHistory};
+use std::sync::Arc;
+
+/// The start of the groups in which the writers of backups keep their progress.
+const BACKUP_PREFIX: &str = "ottla-backup";
+
+/// The oldest unread record of a partition, and what its group has done meanwhile. Without a history, only `ms` and `away_ms` are
+/// known, and they rest on the record's timestamp.
+#[derive(Debug)]
+pub(crate) struct RecordWait<'a> {
+    pub(crate) topic: &'a Arc<str>,
+    pub(crate) partition: i32,
+    /// The time since its arrival.
+    pub(crate) ms: i64,
+    /// The time since the topic last had a reader, and the part of `ms` that lies in it.
+    pub(crate) idle_ms: i64,
+    pub(crate) away_ms: i64,
+    /// For how long readers have been there without moving the offset.
+    pub(crate) stand_ms: i64,
+    /// Whether three runs have ended without moving the offset.
+    pub(crate) has_three_runs: bool,
+    pub(crate) has_commit: bool,
+    /// The habits of the group in this topic.
+    pub(crate) is_steady: bool,
+    pub(crate) usual_stand_ms: i64,
+    pub(crate) longest_absence_ms: i64,
+}
+
+impl GroupFacts {
+    /// Returns a wait for each partition in which records have waited, or for the worst ones of a large topic.
+    pub(crate) fn waits<'a>(&'a self, facts: &Facts) -> Vec<RecordWait<'a>> {
+        let Some(history) = &self.history else {
+            return self.positions.iter().filter_map(|position| self.wait_by_timestamp(position)).collect();
+        };
+        let mut waits = Vec::new();
+        // An offset that no sample has seen in use is the leftover of an earlier subscription.
+        let is_leftover = |topic: &TopicHistory| !topic.was_read() && self.members != Some(0);
+        for (name, topic) in history.topics.iter().filter(|(_, it)| self.delay_max_ms.is_some() || !is_leftover(it)) {
+            for (index, backlog) in &topic.backlogs {
+                if facts.partition(name, *index).is_some_and(|partition| partition.log.is_some()) {
+                    waits.extend(self.wait_by_arrival(history.sampled_at, (name, *index), topic, backlog));
+                }
+            }
+        }
+        waits
+    }
+
+    fn wait_by_arrival<'a>(
+        &self,
+        now: i64,
+        (topic, partition): (&'a Arc<str>, i32),
+        history: &TopicHistory,
+        backlog: &Backlog,
+    ) -> Option<RecordWait<'a>> {
+        let position = self.position(topic, partition);
+        if position.map_or(backlog.has_commit(), |position| position.lag.is_none_or(|lag| lag == 0)) {
+            return None;
+        }
+        let committed = position.filter(|_| self.kind != GroupKind::Share).map(|position| position.next);
+        let next = committed.unwrap_or(0).max(backlog.next);
+        let since_arrival = now.saturating_sub(backlog.waiting_since(next)?);
+        // The coordinator also counts markers and aborted records. The age of the first real record leaves their time out.
+        let ms = position.map_or(since_arrival, |position| {
+            since_arrival.min(position.behind_ms.unwrap_or(i64::MAX)).saturating_sub(position.back_off_ms)
+        });
+        let stand_start =
+            backlog.stand_start().filter(|_| next == backlog.next).unwrap_or(now).max(now.saturating_sub(ms));
+        let idle_ms = now.saturating_sub(history.read_at);
+        Some(RecordWait {
+            topic,
+            partition,
+            ms,
+            idle_ms,
+            away_ms: idle_ms.min(ms),
+            stand_ms: history.read_at.saturating_sub(stand_start.max(history.present_since)),
+            has_three_runs: history.run_ends[2] > stand_start,
+            has_commit: backlog.has_commit(),
+            is_steady: history.is_steady(),
+            usual_stand_ms: history.usual_stand_ms(),
+            longest_absence_ms: history.longest_absence_ms(),
+        })
+    }
+
+    /// A reader that never joins has no protocol. Unless a round has seen it commit, nothing shows whether it is there.
+    fn wait_by_timestamp<'a>(&self, position: &'a Position) -> Option<RecordWait<'a>> {
+        let is_away = self.members == Some(0) && self.positions.iter().all(|it| it.committed_at.is_none());
+        if position.is_left || is_away && self.protocol.is_empty() && self.delay_max_ms.is_none() {
+            return None;
+        }
+        let ms = position.behind_ms?.saturating_sub(position.back_off_ms);
+        let away_ms = if is_away { ms } else { 0 };
+        Some(RecordWait {
+            topic: &position.topic,
+            partition: position.partition,
+            ms,
+            idle_ms: away_ms,
+            away_ms,
+            stand_ms: 0,
+            has_three_runs: false,
+            has_commit: true,
+            is_steady: false,
+            usual_stand_ms: 0,
+            longest_absence_ms: 0,
+        })
+    }
+}
+
+impl Facts {
+    /// Returns whether a connector, a table or a backup reads with this group. Such a job reports its own state.
+    pub(crate) fn is_group_of_job(&self, group: &GroupFacts) -> bool {
+        let connector = group.name.strip_prefix("connect-");
+        self.connect.connectors.iter().any(|it| Some(&*it.name) == connector)
+            || group.protocol.is_empty() && [GROUP_PREFIX, BACKUP_PREFIX].iter().any(|it| group.name.starts_with(it))
+    }
+}
