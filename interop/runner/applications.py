@@ -7,7 +7,6 @@ import itertools
 import json
 import pathlib
 import re
-import time
 import urllib.parse
 import urllib.request
 
@@ -22,7 +21,6 @@ BROKER = {"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions
 # The topic that each application copies, and its copy.
 COPIES = {"clicks": "enriched", "orders": "invoices"}
 ATTEMPTS = ["payments", "payments-retry", "payments-retry"]
-HOUR_MS = 3_600_000
 
 
 class Shop:
@@ -45,12 +43,12 @@ class Shop:
         command = cache.java_program(cache.INTEROP / "lanes" / name, main, name, [f"-Djava.io.tmpdir={self.node.directory}"])
         return Process([*command, self.node.address], self.node.directory / f"{name}.log")
 
-    def write(self, word: str = "record", age_ms: int = 0) -> None:
+    def write(self, word: str = "record") -> None:
         """Writes one record for each application."""
         number = next(self.numbers)
         self.written.append(f"{word} {number}")
         for topic in COPIES:
-            self.producer.produce(topic, f"{word} {number}", partition=number % 3, timestamp=int(time.time() * 1000) - age_ms)
+            self.producer.produce(topic, f"{word} {number}", partition=number % 3)
 
     def copied(self, topic: str) -> list[str]:
         """Returns the committed values. The read ends at the first open transaction."""
@@ -115,8 +113,9 @@ class Shop:
         browser.open(request, timeout=PATIENCE_S).close()
 
     def is_named_when_behind(self) -> None:
-        behind = {("group-behind", "billing"), ("group-behind", "enricher")}
-        with repeated(lambda: self.write("slow", HOUR_MS), pause_s=0.05):
+        behind = {("group-late", "billing"), ("group-late", "enricher")}
+        self.node.tool("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "ottla.health.group.delays=*:10000")
+        with repeated(lambda: self.write("slow"), pause_s=0.05):
             until("health names both", lambda: behind <= set(self.findings()), self.findings)
 
 
@@ -126,7 +125,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         "Flink and Spring copy each record exactly once through kill -9 of the broker": shop.copies_exactly,
         "health finds nothing while they are well, although Spring has idle members": shop.is_healthy,
         "the console sends Spring's dead letter back to its topic, where it gets all its attempts": shop.retries_a_dead_letter,
-        "health names Flink and Spring when they fall behind": shop.is_named_when_behind,
+        "health names Flink and Spring when they exceed their stated delay": shop.is_named_when_behind,
     }
-    results = [tally.check(name, check) for name, check in checks.items() if options.server == "ottla" or "console" not in name]
+    results = [tally.check(name, check) for name, check in checks.items() if options.server == "ottla" or not re.search("console|stated", name)]
     return all(results)

@@ -183,7 +183,7 @@ class Shop:
         self.running["consumer"].kill()
         self.order()
         with self.named("billing has no members, and records wait in PAID"):
-            contains(self.tried("ottla health"), "warning group-without-members")
+            contains(self.tried("ottla health"), "notice group-without-members")
             self.typed(*commands("operate/health.md", "Say what delay a group may have"))
             until("health warns", lambda: "warning group-late" in self.tried("ottla health"), self.findings)
             self.start_consumer()

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from .. import processes
 from ..servers import Node
 from ..tally import Tally
-from . import calls, kills, moves, refusals
+from . import calls, commands, kills, moves, refusals
 
 BROKER = {
     "group.initial.rebalance.delay.ms": "0",
@@ -26,6 +26,7 @@ Checks = dict[str, Callable[[Node], None]]
 SHORT: Checks = {
     "REST calls get the responses of Java's worker": calls.compare,
     "a file is copied, and again after its offsets are reset": moves.copy_twice,
+    "the commands validate a config, stop a connector and move its offsets": commands.daily_work,
     "a standalone worker goes on from its offsets file": functools.partial(moves.standalone, ("ottla", "ottla")),
     "bad input names the thing and the remedy": refusals.bad_input,
     "a missing file fails its task, and no secret shows": refusals.secrets,

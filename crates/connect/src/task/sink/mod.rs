@@ -21,7 +21,7 @@ use super::attempt::Attempt;
 use super::job::Job;
 use crate::config::clients::Role;
 use crate::config::rows::SinkSettings;
-use crate::{Batch, Done, Fault, TopicPartition};
+use crate::{Batch, Done, Fault, TopicPartition, begin_wait};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use guard::Guard;
 use inbox::Inbox;
@@ -32,7 +32,7 @@ use ottla_client::{
 };
 use ottla_connector::plugin::{AnySink, AnyWriter};
 use ottla_connector::waits;
-use ottla_host::{BoxFuture, CollectTree, Monotonic};
+use ottla_host::{BoxFuture, CollectTree, Host, Monotonic};
 use ottla_wire::{ErrorCode, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
@@ -43,6 +43,8 @@ use subscription::Subscription;
 const IDLE_FETCH_WAIT: Duration = Duration::from_secs(10);
 /// The responses into which a limit on fetched bytes is divided. The records of one paused partition keep their whole response.
 const FETCHES_AHEAD: usize = 16;
+/// A writer that takes longer for one batch counts as held up, even if it names no reason itself.
+const PUT_SILENT_MAX: Duration = Duration::from_secs(120);
 
 struct SinkTask<'a> {
     attempt: &'a Attempt<'a>,
@@ -128,6 +130,17 @@ pub(super) async fn remove_predecessor(job: &Job, client: &Client, id: u32) {
     {
         tracing::debug!(code = ?error.code(), "no earlier run of the task was removed from its consumer group");
     }
+}
+
+/// Awaits a writer, and shows a wait while it takes long. The health check judges a sink by its task, not by its commits.
+async fn watched(host: &Host, place: &TopicPartition, mut put: BoxFuture<'_, Done<i64>>) -> Done<i64> {
+    if let Some(result) = host.within(PUT_SILENT_MAX, &mut put).await {
+        return result;
+    }
+    let _shown = begin_wait(&format!(
+        "The target has not taken a batch of {place} for minutes. Check it, and the worker's log."
+    ));
+    put.await
 }
 
 fn client_id(job: &Job, id: u32) -> String {
@@ -308,7 +321,7 @@ impl SinkTask<'_> {
         }
         self.puts.push(Box::pin(async move {
             let end = put.batch.end;
-            let safe = job.call("put", put.writer.put(&mut put.batch)).await;
+            let safe = job.call("put", watched(job.host(), &put.place, put.writer.put(&mut put.batch))).await;
             (put, safe.map(|safe| safe.min(end)))
         }));
     }

@@ -11,6 +11,7 @@ mod deposed;
 mod elected;
 mod full;
 mod heard;
+mod histories;
 mod isolated;
 mod joining;
 mod lagging;

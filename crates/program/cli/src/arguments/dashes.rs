@@ -43,6 +43,15 @@ mod tests {
     use std::ffi::OsString;
 
     #[test]
+    fn b_names_the_cluster_in_every_command() {
+        let program = Arguments::command();
+        for tool in program.get_subcommands().flat_map(|tool| tool.get_subcommands().chain([tool])) {
+            let mut options = tool.get_arguments().filter(|option| option.get_long() == Some("bootstrap-server"));
+            assert!(options.all(|option| option.get_short() == Some('b')), "{tool}");
+        }
+    }
+
+    #[test]
     fn long_options_get_a_second_dash_and_values_keep_theirs() {
         // `~` marks the dashes that are added.
         for line in [

@@ -102,6 +102,31 @@ fn stray_log_is_a_finding_until_it_is_removed() {
     until_health(&server, "0", "");
 }
 
+#[test]
+fn accepted_finding_of_one_group_hides_no_other() {
+    let server = Server::start_with(&["offsets.topic.num.partitions=1"]);
+    run(&server, "topics --create --topic orders --partitions 1");
+    run(&server, "consumer-groups --reset-offsets --group a --group b:1 --topic orders --to-earliest --execute");
+    super::order(&server, 0..3);
+    run(&server, "consumer-groups --reset-offsets --group c --topic orders --to-latest --execute");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, r#"{"version":1,"partitions":[{"topic":"orders","partition":0,"offset":2}]}"#).unwrap();
+    run(&server, &format!("delete-records --offset-json-file {}", file.path().display()));
+    let text = refusal(&server, "health --ignore group-lost-records:b:1,group-lost-records:c");
+    assert!(text.contains("a has lost records") && !text.contains("b:1 has") && text.contains("Ignored: 1"), "{text}");
+}
+
+#[test]
+fn refused_change_of_a_group_ends_with_1() {
+    let server = Server::start_with(&["offsets.topic.num.partitions=1"]);
+    for tool in ["consumer-groups", "share-groups", "streams-groups"] {
+        refusal(&server, &format!("{tool} --delete --group missing"));
+    }
+    refusal(&server, "consumer-groups --reset-offsets --group g --topic missing --to-earliest --execute");
+    refusal(&server, "consumer-groups --delete-offsets --group g --topic missing");
+    assert!(run(&server, "consumer-groups --describe --group missing").contains("Error"));
+}
+
 /// Returns what `ottla health` prints while the broker holds each request of one kind.
 async fn health_without(api: ApiKey) -> String {
     let broker = ottla_testing::Broker::start().await;

@@ -22,7 +22,7 @@ pub struct Arguments {
     /// Leave out the findings with these names, or only those of one object, such as single-replica,group-behind:billing.
     #[arg(long, value_name = "NAME[:OBJECT]", value_delimiter = ',', value_parser = accepted)]
     ignore: Vec<AcceptedFinding>,
-    /// The status.storage.topic of Connect's workers, if its name lacks the words connect and status; may be repeated.
+    /// The status.storage.topic of Connect's workers, if health does not find it; may be repeated.
     #[arg(long, value_name = "TOPIC")]
     connect_status_topic: Vec<String>,
 }

@@ -8,8 +8,8 @@ use std::sync::Arc;
 /// The start of the groups in which the writers of backups keep their progress.
 const BACKUP_PREFIX: &str = "ottla-backup";
 
-/// The oldest unread record of a partition, and what its group has done meanwhile. Without a history, only `ms` and `away_ms` are
-/// known, and they rest on the record's timestamp.
+/// The oldest unread record of a partition, and what its group has done meanwhile. Without a history, as with Apache Kafka, the
+/// times rest on the record's timestamp, and no habit is known.
 #[derive(Debug)]
 pub(crate) struct RecordWait<'a> {
     pub(crate) topic: &'a Arc<str>,
@@ -34,7 +34,7 @@ impl GroupFacts {
     /// Returns a wait for each partition in which records have waited, or for the worst ones of a large topic.
     pub(crate) fn waits<'a>(&'a self, facts: &Facts) -> Vec<RecordWait<'a>> {
         let Some(history) = &self.history else {
-            return self.positions.iter().filter_map(|position| self.wait_by_timestamp(position)).collect();
+            return self.by_topic().flat_map(|positions| self.waits_by_timestamp(positions)).collect();
         };
         let mut waits = Vec::new();
         // An offset that no sample has seen in use is the leftover of an earlier subscription.
@@ -86,26 +86,29 @@ impl GroupFacts {
     }
 
     /// A reader that never joins has no protocol. Unless a round has seen it commit, nothing shows whether it is there.
-    fn wait_by_timestamp<'a>(&self, position: &'a Position) -> Option<RecordWait<'a>> {
-        let is_away = self.members == Some(0) && self.positions.iter().all(|it| it.committed_at.is_none());
-        if position.is_left || is_away && self.protocol.is_empty() && self.delay_max_ms.is_none() {
-            return None;
+    fn waits_by_timestamp<'a>(&self, positions: &'a [Position]) -> Vec<RecordWait<'a>> {
+        let is_away = self.members == Some(0) && positions.iter().all(|it| it.committed_at.is_none());
+        if is_away && self.protocol.is_empty() && self.delay_max_ms.is_none() {
+            return Vec::new();
         }
-        let ms = position.behind_ms?.saturating_sub(position.back_off_ms);
-        let away_ms = if is_away { ms } else { 0 };
-        Some(RecordWait {
-            topic: &position.topic,
-            partition: position.partition,
-            ms,
-            idle_ms: away_ms,
-            away_ms,
-            stand_ms: 0,
-            has_three_runs: false,
-            has_commit: true,
-            is_steady: false,
-            usual_stand_ms: 0,
-            longest_absence_ms: 0,
-        })
+        let wait = |position: &'a Position| {
+            let ms = position.behind_ms?.saturating_sub(position.back_off_ms);
+            let away_ms = if is_away { ms } else { 0 };
+            Some(RecordWait {
+                topic: &position.topic,
+                partition: position.partition,
+                ms,
+                idle_ms: away_ms,
+                away_ms,
+                stand_ms: if self.members > Some(0) && position.rate == Some(0.0) { ms } else { 0 },
+                has_three_runs: false,
+                has_commit: true,
+                is_steady: false,
+                usual_stand_ms: 0,
+                longest_absence_ms: 0,
+            })
+        };
+        positions.iter().filter(|position| !position.is_left).filter_map(wait).collect()
     }
 }
 

@@ -53,15 +53,16 @@ fn topic_of(position: &Position) -> Vec<Affected> {
     vec![Affected::whole(&position.topic)]
 }
 
-/// Returns whether the verdict on a group depends on its pace, which only a second round shows.
+/// Returns whether the verdict on a group depends on its pace, or on a history that a second round may bring.
 pub fn needs_rates(facts: &Facts) -> bool {
+    let may_warn = |it: &GroupFacts| {
+        let limit_ms = it.delay_max_ms.or((it.members > Some(0)).then_some(WARNING_MS));
+        it.history.is_none() && limit_ms.is_some_and(|limit_ms| it.waits(facts).iter().any(|wait| wait.ms > limit_ms))
+    };
     // A group that no member has ever joined has no protocol, and may still be reading.
-    let may_be_reading =
-        |it: &GroupFacts| it.members != Some(0) || it.protocol.is_empty() && !facts.is_group_of_job(it);
-    facts
-        .groups
-        .iter()
-        .any(|it| may_be_reading(it) && loses_by_time(facts, it).or_else(|| loses_by_size(facts, it)).is_some())
+    let may_read = |it: &GroupFacts| it.members != Some(0) || it.protocol.is_empty() && !facts.is_group_of_job(it);
+    let is_near_loss = |it: &GroupFacts| loses_by_time(facts, it).or_else(|| loses_by_size(facts, it)).is_some();
+    facts.groups.iter().any(|it| may_warn(it) || may_read(it) && is_near_loss(it))
 }
 
 /// The console consumer makes up a group for each run, in which it commits nothing or never reads again.

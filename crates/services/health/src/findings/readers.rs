@@ -1,6 +1,7 @@
 //! The one verdict on records that wait for a group. A warning needs evidence, and a guess is at most a notice.
 //!
 //! The evidence is the history that the group's coordinator keeps. It is the same for every caller, whatever its earlier rounds.
+//! Apache Kafka keeps no history. An offset that stands at an old timestamp through two rounds is all the evidence there.
 
 use super::groups::{about, is_console_consumer};
 use super::{Affected, Finding, Kind, Severity};

@@ -2,11 +2,19 @@
 
 use super::RESPONSE_MAX;
 use crate::facts::{ConnectorFacts, Facts, Gap, TopicFacts, wait_note};
-use ottla_client::Client;
-use ottla_host::Host;
+use ottla_client::admin::{Authorized, Operation};
+use ottla_client::consume::ReadRange;
+use ottla_client::{Client, TopicPartition, pipelined};
+use ottla_host::{CollectTree, Host};
 use ottla_wire::Uuid;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The beginnings of the keys in a status topic.
+const STATUS_KEYS: [&str; 3] = ["status-connector-", "status-task-", "status-topic-"];
+/// The topics whose first record one round reads.
+const PROBES_MAX: usize = 32;
 
 /// The topics that `status.storage.topic` of the workers names.
 #[derive(Clone, Default, Debug)]
@@ -20,7 +28,11 @@ pub enum StatusTopics {
 
 /// What the rounds have read of each status topic.
 #[derive(Default)]
-pub(super) struct Statuses(BTreeMap<String, Reading>);
+pub(super) struct Statuses {
+    readings: BTreeMap<String, Reading>,
+    /// Whether the first record of a compacted topic has the key of a status.
+    probed: BTreeMap<Uuid, bool>,
+}
 
 struct Reading {
     id: Uuid,
@@ -32,33 +44,68 @@ struct Reading {
 impl Statuses {
     pub(super) async fn fill(&mut self, host: &Host, client: &Client, wanted: &StatusTopics, facts: &mut Facts) {
         let names: Vec<String> = match wanted {
-            StatusTopics::Usual => {
-                facts.topics.iter().filter(|it| is_usual(it)).map(|it| it.name.to_string()).collect()
-            }
+            StatusTopics::Usual => Box::pin(self.discover(host, client, facts)).await,
             StatusTopics::Named(names) => names.clone(),
         };
-        let mut known = std::mem::take(&mut self.0);
+        let mut known = std::mem::take(&mut self.readings);
         for name in names {
             match read(host, client, facts.topic(&name).map(|topic| &**topic), known.remove(&name)).await {
                 Some(reading) => {
                     facts.connect.connectors.extend_from_slice(&reading.connectors);
                     facts.connect.is_listed = true;
-                    self.0.insert(name, reading);
+                    self.readings.insert(name, reading);
                 }
                 None => facts.lacks(Gap::Connectors, true),
             }
         }
         // A worker that is killed leaves its connectors in the state RUNNING.
         let sees_all_groups = !facts.gaps.contains(&Gap::Groups) && !facts.gaps.contains(&Gap::Names);
-        let has_workers = facts.groups.iter().any(|group| group.protocol == "connect" && group.state != "empty");
         // The workers of a mirror's copy of the topic run beside the source.
-        facts.connect.lacks_workers = sees_all_groups && !has_workers && !self.has_copy(facts);
+        facts.connect.lacks_workers = sees_all_groups && !has_workers(facts) && !self.has_copy(facts);
+    }
+
+    /// Returns the status topics with a usual name. If workers run without one, their topic is known by its first record.
+    async fn discover(&mut self, host: &Host, client: &Client, facts: &Facts) -> Vec<String> {
+        let known = |topic: &Arc<TopicFacts>| Some((topic.id, *self.probed.get(&topic.id)?));
+        self.probed = facts.topics.iter().filter_map(known).collect_tree();
+        if has_workers(facts) && !facts.topics.iter().any(|topic| is_usual(topic)) {
+            let is_compacted =
+                |topic: &TopicFacts| !topic.is_internal && topic.settings.is_some_and(|it| it.is_compacted);
+            let is_due = |topic: &TopicFacts| {
+                !self.probed.contains_key(&topic.id) && topic.partitions.iter().any(|it| it.offsets() > Some(0))
+            };
+            let mut due = Vec::from_iter(facts.topics.iter().filter(|topic| is_compacted(topic) && is_due(topic)));
+            due.sort_by_key(|topic| !topic.name.contains("stat"));
+            due.truncate(PROBES_MAX);
+            let probes = due.iter().map(|topic| host.within(RESPONSE_MAX, Box::pin(has_status_key(client, topic))));
+            let found = pipelined(probes).await;
+            self.probed.extend(due.iter().zip(found).filter_map(|(topic, found)| Some((topic.id, found??))));
+        }
+        let is_status = |topic: &TopicFacts| is_usual(topic) || self.probed.get(&topic.id) == Some(&true);
+        facts.topics.iter().filter(|topic| is_status(topic)).map(|topic| topic.name.to_string()).collect()
     }
 
     fn has_copy(&self, facts: &Facts) -> bool {
         let mut mirrored = facts.mirrors.iter().flat_map(|mirror| &mirror.topics);
-        mirrored.any(|topic| topic.settings.state.is_copy() && self.0.contains_key(&topic.name))
+        mirrored.any(|topic| topic.settings.state.is_copy() && self.readings.contains_key(&topic.name))
     }
+}
+
+fn has_workers(facts: &Facts) -> bool {
+    facts.groups.iter().any(|group| group.protocol == "connect" && group.state != "empty")
+}
+
+/// Returns None if a request has failed. It reads only what the login may read, so that no audit log counts a denial.
+async fn has_status_key(client: &Client, topic: &TopicFacts) -> Option<bool> {
+    if !client.admin().describe(Authorized::topic(&*topic.name)).await.ok()?.allows(Operation::Read) {
+        return Some(false);
+    }
+    let (index, partition) = (0..).zip(&topic.partitions).find(|(_, partition)| partition.offsets() > Some(0))?;
+    let range = ReadRange { offsets: partition.log?.start..partition.log?.end, bytes_max: 1, is_committed: false };
+    let mut fetched = client.read_range(&TopicPartition::new(&*topic.name, index), &range).await.ok()?;
+    let Some(batch) = fetched.next() else { return Some(false) };
+    let is_status = |key: &[u8]| STATUS_KEYS.iter().any(|start| key.starts_with(start.as_bytes()));
+    Some(batch.ok()?.records().next().and_then(|record| record.key).is_some_and(is_status))
 }
 
 /// A topic of users such as `connection-status` may be large, so `connect` has to be a word of the name.

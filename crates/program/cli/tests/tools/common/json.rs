@@ -33,6 +33,9 @@ configs --describe --user ada | /0/quotas/producer_byte_rate | 5.0
 configs --describe --topic missing | | fails
 connectors list | | fails
 connectors status missing | | fails
+connectors config missing | | fails
+connectors validate node.properties | | fails
+connectors offsets missing | | fails
 consumer-groups --list | /0/group | "g"
 consumer-groups --describe --group g | /0/current_offset | 1
 consumer-groups --describe --group g | /0/consumer_id | null
@@ -54,6 +57,7 @@ reassign-partitions --list | | []
 schemas list | | fails
 schemas show missing | | fails
 schemas check missing node.properties | | fails
+schemas compatibility | | fails
 share-groups --list | /0/group | "s"
 share-groups --describe --group s | /0/start_offset | 0
 share-groups --inspect --group s | /0/first_unfinished_offset | 0

@@ -12,9 +12,10 @@ use ottla_health::jobs::offset_change;
 use ottla_net::http::Method;
 
 const OFFSETS: &str = "/connectors/*/offsets";
+const RIGHT: &str = "Write on the topic that stores connectors";
 const FIELD: &str = "offsets";
 
-pub(super) async fn ask(cx: &PageContext) -> Outcome {
+pub(super) async fn ask_change(cx: &PageContext) -> Outcome {
     let (place, name, guarded) = (&cx.place, cx.name(), guard::workers(cx).await?);
     let workers = guarded.service;
     let secrets = workers.secrets(&workers.config(name).await?).await?;
@@ -22,7 +23,6 @@ pub(super) async fn ask(cx: &PageContext) -> Outcome {
     // A partition may be named after a URL with a password. Sent back without it, it would be another partition.
     let text = if secrets.hide_in_text(&stored) == stored { &stored } else { "" };
     let hint = "Partitions that you leave out keep their offsets. The offset null deletes that of its partition.";
-    let lacks = lacks(guarded.may_write, "Write on the topic that stores connectors");
     let fields = html! { div.tall { (Field::new(FIELD, "Offsets").value(text).hint(hint).required().area()) } (form::confirm(name)) };
     let change = Question {
         title: "Change the offsets",
@@ -30,23 +30,30 @@ pub(super) async fn ask(cx: &PageContext) -> Outcome {
             p { "When it is resumed, it continues at these offsets. It then repeats or skips the records in between." }
             @if text.is_empty() { p.warn { "The stored offsets contain a secret of the config, so this form does not show them." } }
         },
-        lacks,
+        lacks: lacks(guarded.may_write, RIGHT),
         form: form::post(place.here(), fields, Submit::Danger("Change the offsets")),
         command: "",
     };
+    Ok(page(cx, &change))
+}
+
+pub(super) async fn ask_reset(cx: &PageContext) -> Outcome {
+    let (place, name, guarded) = (&cx.place, cx.name(), guard::workers(cx).await?);
+    let workers = guarded.service;
+    workers.config(name).await?;
     let reset = Question {
         title: "Reset the offsets",
         consequence: html! { p { "All offsets are deleted. When it is resumed, it begins as a new connector does, and repeats its records." } },
-        lacks,
-        form: form::post(
-            link(place, name) + "/offsets/reset",
-            form::confirm(name),
-            Submit::Danger("Reset the offsets"),
-        ),
+        lacks: lacks(guarded.may_write, RIGHT),
+        form: form::post(place.here(), form::confirm(name), Submit::Danger("Reset the offsets")),
         command: &guard::curl(workers.service, &Call::new(Method::DELETE, OFFSETS, &[name])),
     };
-    let body = html! { h1 { (visible(name)) " " small { "connector" } } (change.render(place)) (reset.render(place)) };
-    Ok(Page::new(name, body).still().into())
+    Ok(page(cx, &reset))
+}
+
+fn page(cx: &PageContext, question: &Question<'_>) -> Answer {
+    let body = html! { h1 { (visible(cx.name())) " " small { "connector" } } (question.render(&cx.place)) };
+    Page::new(cx.name(), body).still().into()
 }
 
 pub(super) async fn change(cx: &PageContext) -> Outcome {

@@ -159,6 +159,7 @@ fn buttons(place: &PageAddress, connector: &Connector) -> Markup {
             }
             @if connector.state() == "stopped" {
                 a.button href={ (base) "/offsets" } { "Change the offsets…" }
+                a.button href={ (base) "/offsets/reset" } { "Reset the offsets…" }
             } @else {
                 (button("stop", "Stop", html! {}))
                 (button("restart", "Restart", html! {}))
