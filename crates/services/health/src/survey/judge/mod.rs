@@ -22,10 +22,19 @@ fn play(until: i64, mut step: impl FnMut(&mut World)) -> Vec<(i64, bool)> {
     for now in (0..until).step_by(STEP as usize) {
         world.now = now;
         step(&mut world);
+        // Between the first hours and the last ones, the coordinator samples as seldom as in a large cluster.
+        let is_close = now < 5 * HOUR || now >= until - 2 * HOUR;
+        if !is_close && now % 30 != 0 {
+            continue;
+        }
         world.sample();
-        // The callers ask more often while a verdict is most likely to change. The odd intervals meet every phase of a workload.
-        let has_changed = world.feeds.iter().any(|feed| feed.is_subscribed) || now < HOUR || now > until - HOUR;
-        let interval = if has_changed && world.longest_wait() >= MINUTE { 35 } else { 11 * MINUTE + STEP };
+        // The odd intervals meet every phase of a workload.
+        let is_read = world.feeds.iter().any(|feed| feed.is_subscribed);
+        let interval = match world.longest_wait() >= MINUTE {
+            true if is_close => 35,
+            true if is_read => 210,
+            _ => 1230,
+        };
         if now % interval == 0 {
             let warnings = world.ask().map(|all| {
                 Vec::from_iter(all.iter().filter(|it| it.severity <= Severity::Warning).map(|it| it.kind.name()))

@@ -15,7 +15,7 @@ const START_MS: i64 = 1_797_994_800_000;
 /// Seconds between two stored histories. A new coordinator continues the last one.
 const STORED_EVERY: i64 = 60;
 /// A coordinator restarts this often, which is in every phase of a day.
-const RESTART_EVERY: i64 = 7 * 3600 + 35;
+const RESTART_EVERY: i64 = 7 * 3600 + 30;
 
 /// A topic with one partition, and the group's offset in it.
 #[derive(Default)]
@@ -73,7 +73,7 @@ impl World {
 
     /// Lets the coordinator take its sample.
     pub(super) fn sample(&mut self) {
-        if self.now % RESTART_EVERY == RESTART_EVERY - STEP {
+        if self.now > 0 && self.now % RESTART_EVERY == 0 {
             self.history = self.stored.parse().unwrap();
         }
         let mut samples = BTreeMap::new();
@@ -89,9 +89,9 @@ impl World {
     }
 
     /// Returns the findings and notices of the command, the console and the metric. The command remembers no round, the console
-    /// remembers each one, and the metric's broker forgets its rounds every hour.
+    /// remembers each one, and the metric's broker forgets its rounds in a part of each hour.
     pub(super) fn ask(&mut self) -> [Vec<Finding>; 3] {
-        if self.now % 3600 == 0 {
+        if self.now % 3600 < 600 {
             self.rounds[1] = Facts::default();
         }
         let seen = self.seen();
