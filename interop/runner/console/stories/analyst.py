@@ -27,6 +27,8 @@ def _(stage: Stage) -> None:
     me.follow("Query with SQL")
     me.sees("100 rows")
     me.fill("Statements", "SELECT * FROM plant.readings ORDER BY 1, 2")
+    if stage.way is not Way.NO_SCRIPT:
+        assert [word.get_attribute("data-text") for word in me.page.locator(".colours [data-kind=word]").all()] == ["SELECT", "FROM", "ORDER", "BY"]
     me.press("Run")
     me.sees("800 rows, of which the table shows the first 500")
     assert me.page.locator("figure").count() == 2 and not me.page.locator("main img").count()
