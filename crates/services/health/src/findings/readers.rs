@@ -11,7 +11,7 @@ use Severity::{Notice, Warning};
 
 /// The least pause that is a warning. It is above the five minutes that Kafka gives a consumer between two polls.
 pub(super) const WARNING_MS: i64 = 480_000;
-/// The least pauses that are a notice, with readers and without them.
+/// The least waits that are a notice, with readers and without them.
 const BEHIND_MS: i64 = 120_000;
 const AWAY_MS: i64 = 60_000;
 const STATE_DELAY: &str = "With ottla.health.delay.max.ms, you can state the delay that it may have.";
@@ -52,7 +52,7 @@ fn verdict(facts: &Facts, group: &GroupFacts, wait: &RecordWait<'_>) -> Option<F
     if is_job {
         return None;
     }
-    if wait.away_ms > AWAY_MS.max(wait.longest_absence_ms.saturating_mul(2)) {
+    if *ms > AWAY_MS && wait.away_ms > wait.longest_absence_ms.saturating_mul(2) {
         let what = format!("{absent}, and records wait in {topic}");
         let remedy = "Start its consumers, or delete these offsets if it has ended.";
         return match wait.is_steady && wait.away_ms > WARNING_MS {

@@ -19,7 +19,7 @@ const PROBES_MAX: usize = 32;
 /// The topics that `status.storage.topic` of the workers names.
 #[derive(Clone, Default, Debug)]
 pub enum StatusTopics {
-    /// The compacted topics whose names have both `connect` and `status`.
+    /// The compacted topics whose names have both `connect` and `status`, or else whose first record is a status.
     #[default]
     Usual,
     /// These topics. The list is empty if the caller asks the workers.
