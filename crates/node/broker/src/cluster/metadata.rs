@@ -167,9 +167,11 @@ impl Follower {
 
     /// Applies the delta to the partitions, and publishes the image.
     async fn take(&mut self, News { image, delta, last }: News) -> Result<(), Abandoned> {
+        // A delta does not list registrations of controllers, which clients see too.
+        let has_other_controllers = image.controllers().ne(self.image.controllers());
         self.image = image;
         self.later_leaders.retain(|(topic, index), later| self.image.advance_leader(*topic, *index, later).is_some());
-        if !delta.is_empty() {
+        if !delta.is_empty() || has_other_controllers {
             if self.stage == Stage::Hosting {
                 self.apply(&delta).await?;
                 warn_of_bounds(&self.control.rules().layers(&self.image), &self.image, delta.configs.iter());

@@ -64,11 +64,8 @@ fn controllers_join_the_quorum_by_themselves_and_again_with_an_empty_disk() {
             sim.sleep(SECOND).await;
             joined = voters(&sim, &client, "a").await;
         }
-        // A registration that fails is repeated after a growing pause.
-        while registered(&sim, &client).await != NAMES.len() {
-            assert!(sim.now() < deadline, "the founder and those that have joined are not registered after a minute");
-            sim.sleep(SECOND).await;
-        }
+        sim.sleep(10 * SECOND).await;
+        assert_eq!(registered(&sim, &client).await, NAMES.len(), "the founder and those that have joined");
         nodes[2].crash(Crash::Process);
         nodes[2].restart();
         nodes[2].host().disk.remove_dir_all(Path::new(DIR)).expect("a disk that works");
