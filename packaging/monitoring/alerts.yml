@@ -4,7 +4,7 @@ groups:
   - name: ottla
     rules:
       - alert: OttlaFinding
-        expr: max by (job, finding, severity, object) (ottla_health_findings) > 0
+        expr: max by (job, finding, severity, object) (ottla_health_finding_objects) > 0
         for: 5m
         annotations:
           summary: "The cluster has the finding {{ $labels.finding }} {{ $labels.object }}"

@@ -150,6 +150,8 @@ class Story:
         assert fired <= self.ignored | {"OttlaFinding"}, fired
         self.prometheus.wait_for('ALERTS{alertname="OttlaFinding", alertstate="firing", finding="single-replica"}')
         assert not self.prometheus.query('ottla_health_findings{severity="critical"}')
+        assert all("object" not in series["metric"] for series in self.prometheus.query("ottla_health_findings"))
+        self.prometheus.wait_for("sum(ottla_health_findings) == sum(ottla_health_finding_objects)")
         self.fired.add("OttlaFinding")
 
     def names(self) -> None:

@@ -19,6 +19,12 @@ const FINDINGS: Metric = Metric::gauge(
     Unit::Count,
     "Findings of `ottla health` in the whole cluster, on the three running brokers with the lowest ids",
 )
+.with_labels(&["finding", "severity"]);
+const FINDING_OBJECTS: Metric = Metric::gauge(
+    "ottla_health_finding_objects",
+    Unit::Count,
+    "The same findings as `ottla_health_findings`, by their object",
+)
 .with_labels(&["finding", "severity", "object"]);
 
 /// The brokers that survey. More would only repeat the same requests.
@@ -80,8 +86,9 @@ impl Watch {
             shared.scraped = Some(Instant::now());
         }
         for ((name, severity), objects) in shared.counts.as_ref().unwrap_or(&not_checked(1)) {
+            scrape.put(&FINDINGS, &[name, severity.name()], f64::from(objects.values().sum::<u32>()));
             for (object, count) in objects {
-                scrape.put(&FINDINGS, &[name, severity.name(), object], f64::from(*count));
+                scrape.put(&FINDING_OBJECTS, &[name, severity.name(), object], f64::from(*count));
             }
         }
     }
