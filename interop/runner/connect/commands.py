@@ -26,6 +26,8 @@ def daily_work(node: Node) -> None:
         contains(_run(worker, "validate -", config + "tasks.max=two", 1).stdout, "tasks.max: Invalid value two")
         contains(_run(worker, "validate -", config + "colour=red").stderr, "does not declare the setting colour")
         contains(_run(worker, "apply -", config + "fiel=other").stderr, "Did you mean file?")
+        contains(_run(worker, "apply -", config + "password=[hidden]", 1).stderr, "write the secret itself")
+        contains(_run(worker, "pause out --json", code=1).stderr, "needs list, status, config, validate or offsets")
         equal(_run(worker, "apply -", config).stderr, "")
         equal(_run(worker, "validate -", _run(worker, "config out").stdout).stdout, "The config of out is valid.\n")
         wait_for_copy(copy, "a\nb\n")

@@ -28,7 +28,9 @@ impl Common {
         let is_json = readings::given(matches, readings::JSON);
         let is_reading = readings::is_reading(tool, matches);
         if is_json && !is_reading {
-            return Err(Failure::new(format!("--json needs {}", readings::actions(tool).join(" or "))));
+            let all = readings::actions(tool).join(", ");
+            let listed = all.rsplit_once(", ").map(|(first, last)| format!("{first} or {last}"));
+            return Err(Failure::new(format!("--json needs {}", listed.unwrap_or(all))));
         }
         let announced = chosen.filter(|_| !is_reading && tool != "consume");
         Ok(Common { is_json, is_script: caller == Caller::Script, announced })

@@ -113,6 +113,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
                 server.call(Method::PUT, &target, Some(&json!({ "compatibility": level.to_ascii_uppercase() })))?;
             } else if *inherit && own_level(&server, &target)?.is_some() {
                 server.call(Method::DELETE, &target, None)?;
+            } else if let Some(subject) = subject {
+                require_subject(&server, subject, &target)?;
             }
             show_compatibility(&server, subject.as_deref(), &target)
         }
@@ -214,6 +216,17 @@ fn own_level(server: &RestServer<'_>, target: &str) -> Result<Option<String>, Fa
         return Ok(None);
     }
     Ok(server.accepted(reply)?["compatibilityLevel"].as_str().map(printable))
+}
+
+/// A registry returns its default for any name. A subject exists if it has a version or a rule of its own.
+fn require_subject(server: &RestServer<'_>, subject: &str, target: &str) -> Result<(), Failure> {
+    let versions = server.send(Method::GET, &format!("{}/versions", path(subject)?), None)?;
+    if versions.status == StatusCode::NOT_FOUND && own_level(server, target)?.is_none() {
+        return Err(Failure::new(format!(
+            "the subject {subject} does not exist; ottla schemas list shows all subjects"
+        )));
+    }
+    Ok(())
 }
 
 fn show_compatibility(server: &RestServer<'_>, subject: Option<&str>, target: &str) -> Result<(), Failure> {

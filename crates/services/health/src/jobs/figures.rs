@@ -1,5 +1,6 @@
 //! The figures, the offsets and the neighbours of a connector, as the console and `ottla connectors` show them.
 
+use ottla_host::secrets::HIDDEN;
 use ottla_host::setting::nearest;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -52,6 +53,12 @@ pub fn cause_in_trace(trace: &str) -> &str {
 pub fn misspelling<'a>(name: &str, declared: impl IntoIterator<Item = &'a str>) -> Option<String> {
     let meant = nearest(name, declared).filter(|meant| *meant != name)?;
     Some(format!("The plugin does not declare the setting {name}. Did you mean {meant}?"))
+}
+
+/// Returns an error if the value of a setting is the text that stands for a secret. A worker would store it as the secret.
+pub fn placeholder(name: &str, value: &str) -> Option<String> {
+    (value.trim() == HIDDEN)
+        .then(|| format!("{name} is {HIDDEN}, which only stands for a secret; write the secret itself"))
 }
 
 /// Returns the partition and the offset in a row of a worker's offsets. A sink's are Kafka's, and those of a source are JSON.

@@ -9,7 +9,8 @@ mod tiers;
 
 pub use backups::backup as backup_job;
 pub use figures::{
-    ConnectorFigures, cause_in_trace, dead_letter_topic, misspelling, offset_change, offset_in_words, sink_group,
+    ConnectorFigures, cause_in_trace, dead_letter_topic, misspelling, offset_change, offset_in_words, placeholder,
+    sink_group,
 };
 pub use mirrors::BEHIND_MS as MIRROR_BEHIND_MS;
 

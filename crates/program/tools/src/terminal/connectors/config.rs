@@ -5,7 +5,7 @@ use crate::failure::{Failure, While};
 use crate::output::{self, json};
 use crate::survey::printable;
 use crate::terminal::rest::{RestServer, cell, segment};
-use ottla_health::jobs::misspelling;
+use ottla_health::jobs::{misspelling, placeholder};
 use ottla_host::CollectTree;
 use ottla_host::secrets::{Config, Secrets};
 use ottla_net::http::{Method, StatusCode};
@@ -136,6 +136,9 @@ fn definition(text: &str, given: Option<&str>) -> Result<(String, Map<String, Va
         names.extend(inner.get("name").cloned());
         config = inner;
     }
+    if let Some(error) = config.iter().find_map(|(name, value)| placeholder(name, value.as_str()?)) {
+        return Err(format!("{error}, or send the output of ottla connectors config to a file"));
+    }
     names.dedup();
     match &names[..] {
         [Value::String(name)] => Ok((name.clone(), config)),
@@ -157,5 +160,12 @@ mod tests {
         }
         assert!(definition("topics=t", None).unwrap_err().contains("--name"));
         assert!(definition(r#"{"name":"a","config":{},"initial_state":"PAUSED"}"#, None).is_err());
+    }
+
+    #[test]
+    fn config_that_was_copied_from_a_terminal_is_refused() {
+        for text in ["name=a\npin=[hidden]", r#"{"name":"a","config":{"pin":"[hidden]"}}"#] {
+            assert!(definition(text, None).unwrap_err().starts_with("pin is [hidden]"));
+        }
     }
 }

@@ -49,11 +49,17 @@ pub(super) fn reset(server: &RestServer<'_>, name: &str) -> Result<(), Failure> 
 /// The worker's message says whether the connector keeps further offsets in another system.
 fn send(server: &RestServer<'_>, method: Method, name: &str, body: Option<&Value>) -> Result<(), Failure> {
     let reply = server.send(method, &target(name)?, body)?;
-    if reply.status == StatusCode::BAD_REQUEST && cell(&reply.body["message"]).contains("STOPPED") {
+    if reply.status == StatusCode::BAD_REQUEST && is_active(server, name) {
         return Err(Failure::new(format!("the connector {name} is not stopped; run ottla connectors stop first")));
     }
     output::line(cell(&server.accepted(reply)?["message"]));
     Ok(())
+}
+
+/// Returns whether the worker reports another state than STOPPED.
+fn is_active(server: &RestServer<'_>, name: &str) -> bool {
+    let status = path(name).and_then(|path| server.call(Method::GET, &format!("{path}/status"), None));
+    status.is_ok_and(|status| status["connector"]["state"].as_str().is_some_and(|state| state != "STOPPED"))
 }
 
 fn target(name: &str) -> Result<String, Failure> {

@@ -14,7 +14,7 @@ use crate::services::connect::{CLASS, Checked, JAVA, Plugin, RUNTIME, Side, Work
 use crate::services::{Call, ServiceError};
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
-use ottla_health::jobs::misspelling;
+use ottla_health::jobs::{misspelling, placeholder};
 use ottla_host::secrets::{Config, Secrets};
 use ottla_host::text::unix_lines;
 use ottla_net::http::{Method, StatusCode};
@@ -130,6 +130,7 @@ impl Draft {
             true if self.stored.get(&setting.name) == Some(value) => Value::StoredSecret,
             true => Value::TypedSecret,
         });
+        setting.errors.extend(self.config.get(&setting.name).and_then(|value| placeholder(&setting.name, value)));
         if setting.name == NAME && value.is_none() {
             setting.errors.push("A connector needs a name.".to_owned());
         }

@@ -98,6 +98,15 @@ async fn saved_config_keeps_the_secrets_that_are_not_typed() {
 }
 
 #[tokio::test]
+async fn placeholder_is_not_saved_as_a_secret() {
+    let ((site, worker), path) = (start(&[], "console:open").await, format!("{PAGE}/config"));
+    for field in [("set.pin", "[hidden]"), ("further", "db.password=[hidden]")] {
+        shows(&submit(&site, &site.get(&path).await, &path, &[field]).await, 400, "write the secret itself");
+    }
+    assert!(worker.0.lock().is_empty());
+}
+
+#[tokio::test]
 async fn removed_setting_stays_removed_after_a_check() {
     let ((site, worker), path) = (start(&[], "console:open").await, format!("{PAGE}/config"));
     let checked = submit(&site, &site.get(&path).await, &path, &[("remove", "url"), ("check", "only")]).await;
