@@ -14,6 +14,8 @@ use std::time::Duration;
 
 /// The compacted topic through which the writers report and share their work. A backup does not depend on its content.
 pub const TOPIC: &str = "_ottla_backups";
+/// The start of the groups in which writers keep their progress. A writer has rights on this name.
+pub const GROUP_PREFIX: &str = "ottla-backup";
 /// How the key of a report begins. The name of its writer follows.
 pub(crate) const REPORT: &str = "report ";
 /// The time between two reports of a writer.

@@ -224,6 +224,7 @@ fn group(line: &Line<'_>) -> GroupFacts {
         letters_fault: line.text("letters").map(|topic| format!("The topic {topic} does not exist.")),
         history: None,
         delay_max_ms: line.number("delay.max"),
+        pattern_delay_ms: line.number("delay.pattern"),
     }
 }
 

@@ -67,8 +67,12 @@ impl Coordinators {
         let settings = self.storage.settings();
         let report = |(group, followed): (&Arc<str>, &FollowedGroup)| {
             let own = image.group_configs(group).and_then(|own| own.get(DELAY_MAX)?.trim().parse().ok());
-            let delay_max_ms = own.filter(|ms| *ms >= 0).or_else(|| settings.group_delays.of(group));
-            GroupReport { group: group.to_string(), delay_max_ms, history: followed.history.summary() }
+            GroupReport {
+                group: group.to_string(),
+                delay_max_ms: own.filter(|ms| *ms >= 0),
+                pattern_delay_ms: settings.group_delays.of(group),
+                history: followed.history.summary(),
+            }
         };
         self.histories.lock().groups.iter().map(report).collect()
     }
@@ -135,7 +139,9 @@ impl Coordinators {
         }
         let subscribed: Option<BTreeSet<&Arc<str>>> = reading.subscriptions.as_ref().map(|it| it.iter().collect_tree());
         let histories = self.histories.lock();
-        let known = histories.groups.get(&reading.group).into_iter().flat_map(|it| it.history.topics.keys());
+        let followed = histories.groups.get(&reading.group).map(|it| &it.history);
+        let stored = followed.is_none().then(|| stored_history(reading)).flatten();
+        let known = followed.or(stored.as_ref()).into_iter().flat_map(|it| it.topics.keys());
         let mut room = UNCOMMITTED_MAX;
         for name in subscribed.iter().flatten().copied().chain(left.into_iter().flatten()).chain(known) {
             let Some(topic) = image.topic(name) else { continue };
@@ -172,29 +178,34 @@ impl Coordinators {
 
 impl FollowedGroup {
     fn load(reading: &GroupReading, now: i64) -> FollowedGroup {
-        let history = reading.history.as_ref().and_then(|text| text.parse().ok()).unwrap_or_default();
-        FollowedGroup { history, stored_at: now }
+        let first = || GroupHistory { is_complete: reading.history.is_none(), ..GroupHistory::default() };
+        FollowedGroup { history: stored_history(reading).unwrap_or_else(first), stored_at: now }
     }
 
-    /// Returns the summary if it is due, and differs from the stored one in more than its time.
+    /// Returns the summary if it is due, and adds to the stored one.
     fn text_to_store(&mut self, reading: &GroupReading) -> Option<Arc<str>> {
         let now = self.history.sampled_at;
         let age_ms = now.abs_diff(self.stored_at).cast_signed();
-        if age_ms < STORE_INTERVAL_MIN_MS || self.history.topics.is_empty() && reading.history.is_none() {
+        let is_stored = reading.history.as_ref().is_some_and(|text| !text.is_empty());
+        if age_ms < STORE_INTERVAL_MIN_MS || self.history.topics.is_empty() && !is_stored {
             return None;
         }
         let mut summary = self.history.summary();
         let is_urgent =
             summary.topics.values().any(|topic| topic.read_at > self.stored_at && !topic.backlogs.is_empty());
-        if age_ms < STORE_INTERVAL_MS && !is_urgent && reading.history.is_some() {
+        if age_ms < STORE_INTERVAL_MS && !is_urgent && is_stored {
             return None;
         }
         self.stored_at = now;
         if summary.to_string().len() > STORED_BYTES_MAX {
             summary.topics.values_mut().for_each(|topic| topic.backlogs.clear());
         }
-        let stored = reading.history.as_ref().and_then(|text| text.parse::<GroupHistory>().ok());
         let text = summary.to_string();
-        (text.len() <= STORED_BYTES_MAX && stored.is_none_or(|it| it.topics != summary.topics)).then(|| text.into())
+        (text.len() <= STORED_BYTES_MAX && stored_history(reading).is_none_or(|it| summary.adds_to(it)))
+            .then(|| text.into())
     }
+}
+
+fn stored_history(reading: &GroupReading) -> Option<GroupHistory> {
+    reading.history.as_ref()?.parse().ok()
 }

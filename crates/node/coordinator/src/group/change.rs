@@ -20,6 +20,8 @@ pub enum Change {
     Transactional(ProducerId, ProducerEpoch, Record<'static>),
     /// Written to the log: the history of a group, or its end.
     History(Arc<str>, Option<Arc<str>>),
+    /// Volatile: the log is loaded. The groups that have no history now are of unknown age.
+    Loaded,
     /// Volatile: a producer has a claim.
     Claim(ProducerId, Claim),
     /// Volatile: a producer commits offsets on a different connection than before.

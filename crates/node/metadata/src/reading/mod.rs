@@ -33,6 +33,8 @@ const BACKLOGS_MAX: usize = 16;
 pub struct GroupHistory {
     /// The time of the latest sample.
     pub sampled_at: i64,
+    /// Whether the history has begun with the group. Otherwise the age of the group is unknown, as after an upgrade.
+    pub is_complete: bool,
     /// The topics in which the group has offsets, or to which it has lately subscribed.
     pub topics: BTreeMap<Arc<str>, TopicHistory>,
 }
@@ -101,7 +103,19 @@ impl GroupHistory {
     #[must_use]
     pub fn summary(&self) -> GroupHistory {
         let topics = self.topics.iter().map(|(name, topic)| (name.clone(), topic.summary(self.sampled_at)));
-        GroupHistory { sampled_at: self.sampled_at, topics: BTreeMap::from_iter(topics) }
+        GroupHistory { topics: BTreeMap::from_iter(topics), ..*self }
+    }
+
+    /// Returns whether a next coordinator would learn more from this summary than from the stored one.
+    ///
+    /// The time of the last read matters only while records wait, so an idle group is not stored again.
+    #[must_use]
+    pub fn adds_to(&self, mut stored: GroupHistory) -> bool {
+        for (name, old) in &mut stored.topics {
+            old.read_at =
+                self.topics.get(name).filter(|it| it.backlogs.is_empty()).map_or(old.read_at, |it| it.read_at);
+        }
+        self.topics != stored.topics
     }
 }
 
@@ -195,5 +209,21 @@ impl PausePeak {
         if ms >= self.ms / 2 {
             self.ended_at = now;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::GroupHistory;
+
+    #[test]
+    fn later_read_is_stored_only_while_records_wait() {
+        let history = |at: i64, backlog: &str| -> GroupHistory {
+            format!("{at};pay {at} 0 0 0 0 1 18 0 0 0 0 0 0{backlog}").parse().unwrap()
+        };
+        let waiting = ",0 5 1 20 6 30";
+        assert!(!history(900, "").adds_to(history(100, "")));
+        assert!(history(900, waiting).adds_to(history(100, waiting)));
+        assert!(history(900, "").adds_to(history(100, waiting)));
     }
 }

@@ -1,7 +1,7 @@
 //! The history of a group as one line, which the coordinator stores and reports.
 //!
 //! ```text
-//! SAMPLED-AT;TOPIC NUMBER…,PARTITION NUMBER… ARRIVAL…,PARTITION…;TOPIC…
+//! SAMPLED-AT IS-COMPLETE;TOPIC NUMBER…,PARTITION NUMBER… ARRIVAL…,PARTITION…;TOPIC…
 //! ```
 //!
 //! Releases meet in a cluster. So a reader ignores further numbers of a topic, and treats a line that it cannot read as absent.
@@ -20,8 +20,10 @@ pub const REPORT_KEY: &str = "ottla.group.histories";
 pub struct GroupReport {
     /// The name of the group.
     pub group: String,
-    /// The delay that the operator allows it.
+    /// The delay in its own setting.
     pub delay_max_ms: Option<i64>,
+    /// The delay of the first pattern that matches its name.
+    pub pattern_delay_ms: Option<i64>,
     /// The summary of its history.
     pub history: GroupHistory,
 }
@@ -29,7 +31,8 @@ pub struct GroupReport {
 impl Display for GroupReport {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let group = self.group.replace('%', "%25").replace('\n', "%0A");
-        write!(f, "{}/{}/{group}", self.delay_max_ms.unwrap_or(-1), self.history)
+        let [own, pattern] = [self.delay_max_ms, self.pattern_delay_ms].map(|ms| ms.unwrap_or(-1));
+        write!(f, "{own} {pattern}/{}/{group}", self.history)
     }
 }
 
@@ -37,11 +40,14 @@ impl FromStr for GroupReport {
     type Err = ();
 
     fn from_str(line: &str) -> Result<GroupReport, ()> {
-        let (delay, rest) = line.split_once('/').ok_or(())?;
+        let (delays, rest) = line.split_once('/').ok_or(())?;
+        let delays = numbers(delays).ok_or(())?;
+        let delay = |index: usize| delays.get(index).copied().filter(|ms| *ms >= 0);
         let (history, group) = rest.split_once('/').ok_or(())?;
         Ok(GroupReport {
             group: group.replace("%0A", "\n").replace("%25", "%"),
-            delay_max_ms: Some(delay.parse().map_err(drop)?).filter(|ms| *ms >= 0),
+            delay_max_ms: delay(0),
+            pattern_delay_ms: delay(1),
             history: history.parse()?,
         })
     }
@@ -49,7 +55,7 @@ impl FromStr for GroupReport {
 
 impl Display for GroupHistory {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.sampled_at)?;
+        write!(f, "{} {}", self.sampled_at, u8::from(self.is_complete))?;
         for (name, topic) in &self.topics {
             let TopicHistory { read_at, present_since, run_ends: [last, second, third], periods, .. } = topic;
             let is_subscribed = u8::from(topic.is_subscribed);
@@ -71,13 +77,13 @@ impl FromStr for GroupHistory {
 
     fn from_str(text: &str) -> Result<GroupHistory, ()> {
         let mut parts = text.split(';');
-        let sampled_at = parts.next().and_then(|number| number.parse().ok()).ok_or(())?;
+        let own = parts.next().and_then(numbers).ok_or(())?;
         let mut topics = BTreeMap::new();
         for part in parts {
             let (name, rest) = part.split_once(' ').ok_or(())?;
             topics.insert(name.into(), topic(rest).ok_or(())?);
         }
-        Ok(GroupHistory { sampled_at, topics })
+        Ok(GroupHistory { sampled_at: *own.first().ok_or(())?, is_complete: own.get(1) == Some(&1), topics })
     }
 }
 
@@ -116,7 +122,7 @@ mod tests {
     use super::GroupReport;
 
     const LINE: &str =
-        "60000/900;pay 1 2 3 4 5 1 7 8 9 10 11 12 13,0 5 1 20 6 30 9 40;x 0 0 0 0 0 0 0 0 0 0 0 0 0/a/b%250A%0A";
+        "60000 -1/900 1;pay 1 2 3 4 5 1 7 8 9 10 11 12 13,0 5 1 20 6 30 9 40;x 0 0 0 0 0 0 0 0 0 0 0 0 0/a/b%250A%0A";
 
     #[test]
     fn stored_line_is_printed_as_it_was_parsed() {

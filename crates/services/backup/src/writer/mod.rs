@@ -165,7 +165,8 @@ impl Writer {
             };
         let cluster_id = client.admin().describe(ClusterId).await?;
         let archive = self.backups.of(&cluster_id);
-        let group = format!("ottla-backup.{:08x}", ottla_wire::batch::crc(archive.location().as_bytes()));
+        let group =
+            format!("{}.{:08x}", crate::status::GROUP_PREFIX, ottla_wire::batch::crc(archive.location().as_bytes()));
         let witness = Arc::new(ClusterWitness::new((!self.is_in_broker).then(|| client.clone())));
         let guard = Guard::new(
             host,

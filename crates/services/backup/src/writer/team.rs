@@ -6,7 +6,7 @@
 use super::task::Task;
 use crate::format::envelope::to_json;
 use crate::format::pack::Pack;
-use crate::status::{Problem, REPORT, REPORT_INTERVAL, Report, SILENCE_MAX, TOPIC, newest_summary};
+use crate::status::{GROUP_PREFIX, Problem, REPORT, REPORT_INTERVAL, Report, SILENCE_MAX, TOPIC, newest_summary};
 use ottla_client::Offsets;
 use ottla_client::admin::Brokers;
 use ottla_client::{Batch, Client, Following, NewRecord, Producer, Replay, Topic};
@@ -24,8 +24,6 @@ use tokio::sync::watch;
 /// How the keys of a job and of its result begin. The name of the writer that does it follows.
 const JOB: &str = "job ";
 const RESULT: &str = "result ";
-/// A name on which the writer has rights.
-const GROUP: &str = "ottla-backup";
 /// How long a job may take if its writer goes on reporting.
 const JOB_TIME: Duration = Duration::from_secs(90);
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
@@ -165,7 +163,7 @@ impl Team {
         {
             self.link.lock().take();
             // In a new cluster, a group gets its coordinator only when enough brokers have joined.
-            if let Err(error) = admin.describe(Offsets::of(GROUP)).await
+            if let Err(error) = admin.describe(Offsets::of(GROUP_PREFIX)).await
                 && error.may_pass()
             {
                 return Err(error.into());

@@ -49,8 +49,10 @@ pub struct GroupFacts {
     pub letters_fault: Option<String>,
     /// What its coordinator has seen of it. None for Apache Kafka, or without the right DescribeConfigs on the cluster.
     pub history: Option<Arc<GroupHistory>>,
-    /// The delay that the operator allows it. Without a history, it is read only while the group is behind or lacks commits.
+    /// The delay in its own setting. Without a history, it is read only while the group is behind or lacks commits.
     pub delay_max_ms: Option<i64>,
+    /// The delay of the first pattern that matches its name.
+    pub pattern_delay_ms: Option<i64>,
 }
 
 /// Where a group reads in a partition.
@@ -70,6 +72,8 @@ pub struct Position {
     pub lag: Option<i64>,
     /// Age of the oldest of these records. None until it is known.
     pub behind_ms: Option<i64>,
+    /// The offset of that record, if it was fetched. Markers and aborted records may lie before it.
+    pub record_offset: Option<i64>,
     /// The time for which the consumer of a retry topic holds these records back on purpose.
     pub back_off_ms: i64,
     /// Records read per second. None until two rounds have seen the position.

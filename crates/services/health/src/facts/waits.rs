@@ -1,12 +1,10 @@
 //! For how long records have waited for a group, from the history that its coordinator reports.
 
 use super::{Facts, GroupFacts, GroupKind, Position};
+use ottla_backup::status::GROUP_PREFIX as BACKUP_PREFIX;
 use ottla_balance::tables::GROUP_PREFIX;
 use ottla_metadata::reading::{Backlog, TopicHistory};
 use std::sync::Arc;
-
-/// The start of the groups in which the writers of backups keep their progress.
-const BACKUP_PREFIX: &str = "ottla-backup";
 
 /// The oldest unread record of a partition, and what its group has done meanwhile. Without a history, as with Apache Kafka, the
 /// times rest on the record's timestamp, and no habit is known.
@@ -34,12 +32,14 @@ impl GroupFacts {
     /// Returns a wait for each partition in which records have waited, or for the worst ones of a large topic.
     pub(crate) fn waits<'a>(&'a self, facts: &Facts) -> Vec<RecordWait<'a>> {
         let Some(history) = &self.history else {
-            return self.by_topic().flat_map(|positions| self.waits_by_timestamp(positions)).collect();
+            return self.by_topic().flat_map(|positions| self.waits_by_timestamp(facts, positions)).collect();
         };
         let mut waits = Vec::new();
         // An offset that no sample has seen in use is the leftover of an earlier subscription.
         let is_leftover = |topic: &TopicHistory| !topic.was_read() && self.members != Some(0);
-        for (name, topic) in history.topics.iter().filter(|(_, it)| self.delay_max_ms.is_some() || !is_leftover(it)) {
+        for (name, topic) in
+            history.topics.iter().filter(|(_, it)| !is_leftover(it) || facts.stated_delay_ms(self).is_some())
+        {
             for (index, backlog) in &topic.backlogs {
                 if facts.partition(name, *index).is_some_and(|partition| partition.log.is_some()) {
                     waits.extend(self.wait_by_arrival(history.sampled_at, (name, *index), topic, backlog));
@@ -62,10 +62,13 @@ impl GroupFacts {
         }
         let committed = position.filter(|_| self.kind != GroupKind::Share).map(|position| position.next);
         let next = committed.unwrap_or(0).max(backlog.next);
-        let since_arrival = now.saturating_sub(backlog.waiting_since(next)?);
-        // The coordinator also counts markers and aborted records. The age of the first real record leaves their time out.
+        // The coordinator also counts markers and aborted records. The offset of the first real record leaves their time out.
+        // Until that offset is fetched, the estimated age of the record does.
+        let record_offset = position.and_then(|position| position.record_offset);
+        let since_arrival = now.saturating_sub(backlog.waiting_since(record_offset.unwrap_or(0).max(next))?);
         let ms = position.map_or(since_arrival, |position| {
-            since_arrival.min(position.behind_ms.unwrap_or(i64::MAX)).saturating_sub(position.back_off_ms)
+            let age_ms = position.behind_ms.filter(|_| record_offset.is_none());
+            since_arrival.min(age_ms.unwrap_or(i64::MAX)).saturating_sub(position.back_off_ms)
         });
         let stand_start =
             backlog.stand_start().filter(|_| next == backlog.next).unwrap_or(now).max(now.saturating_sub(ms));
@@ -86,9 +89,9 @@ impl GroupFacts {
     }
 
     /// A reader that never joins has no protocol. Unless a round has seen it commit, nothing shows whether it is there.
-    fn waits_by_timestamp<'a>(&self, positions: &'a [Position]) -> Vec<RecordWait<'a>> {
+    fn waits_by_timestamp<'a>(&self, facts: &Facts, positions: &'a [Position]) -> Vec<RecordWait<'a>> {
         let is_away = self.members == Some(0) && positions.iter().all(|it| it.committed_at.is_none());
-        if is_away && self.protocol.is_empty() && self.delay_max_ms.is_none() {
+        if is_away && self.protocol.is_empty() && facts.stated_delay_ms(self).is_none() {
             return Vec::new();
         }
         let wait = |position: &'a Position| {
@@ -113,6 +116,11 @@ impl GroupFacts {
 }
 
 impl Facts {
+    /// Returns the delay that the operator allows a group. Patterns leave out jobs, which may commit seldom.
+    pub(crate) fn stated_delay_ms(&self, group: &GroupFacts) -> Option<i64> {
+        group.delay_max_ms.or(group.pattern_delay_ms.filter(|_| !self.is_group_of_job(group)))
+    }
+
     /// Returns whether a connector, a table or a backup reads with this group. Such a job reports its own state.
     pub(crate) fn is_group_of_job(&self, group: &GroupFacts) -> bool {
         let connector = group.name.strip_prefix("connect-");

@@ -56,7 +56,7 @@ fn topic_of(position: &Position) -> Vec<Affected> {
 /// Returns whether the verdict on a group depends on its pace, or on a history that a second round may bring.
 pub fn needs_rates(facts: &Facts) -> bool {
     let may_warn = |it: &GroupFacts| {
-        let limit_ms = it.delay_max_ms.or((it.members > Some(0)).then_some(WARNING_MS));
+        let limit_ms = facts.stated_delay_ms(it).or((it.members > Some(0)).then_some(WARNING_MS));
         it.history.is_none() && limit_ms.is_some_and(|limit_ms| it.waits(facts).iter().any(|wait| wait.ms > limit_ms))
     };
     // A group that no member has ever joined has no protocol, and may still be reading.
@@ -89,20 +89,32 @@ pub(super) fn beyond_end(facts: &Facts, findings: &mut Vec<Finding>) {
 pub(super) fn losing(facts: &Facts, findings: &mut Vec<Finding>) {
     for group in facts.groups.iter().filter(|group| !is_console_consumer(group)) {
         let rules = [has_lost, loses_by_time, loses_by_size, may_have_lost];
-        let severity = |found: &Finding| if was_trial(facts, group) { Severity::Notice } else { found.severity };
+        let severity =
+            |found: &Finding| if is_expiring_trial(facts, group) { Severity::Notice } else { found.severity };
         findings.extend(
             rules.into_iter().find_map(|rule| rule(facts, group)).map(|it| Finding { severity: severity(&it), ..it }),
         );
     }
 }
 
-/// Returns whether the coordinator has seen the group read only for a while, and never return on another day.
-fn was_trial(facts: &Facts, group: &GroupFacts) -> bool {
-    let mut topics = group.history.iter().flat_map(|history| history.topics.values()).peekable();
-    let is_unclaimed = group.members == Some(0) && group.delay_max_ms.is_none() && !facts.is_group_of_job(group);
-    is_unclaimed
-        && topics.peek().is_some()
-        && topics.all(|it| it.was_read() && !it.is_steady() && it.longest_absence_ms() < DAY_MS / 2)
+/// Returns whether a group has read only for a while since its creation, has never returned on another day, and has lost no
+/// more than retention explains. A group of unknown age is no trial.
+fn is_expiring_trial(facts: &Facts, group: &GroupFacts) -> bool {
+    let Some(history) = group.history.as_ref().filter(|it| it.is_complete && !it.topics.is_empty()) else {
+        return false;
+    };
+    let has_expired = |position: &Position| {
+        let idle_ms = history.topics.get(&position.topic).map(|it| history.sampled_at.saturating_sub(it.read_at));
+        let ms = idle_ms.max(position.behind_ms).unwrap_or(0);
+        settings_for(facts, group, position).is_some_and(|it| {
+            it.retention_bytes.is_some() || it.retention_ms.is_some_and(|kept| is_near_loss(ms, kept))
+        })
+    };
+    group.members == Some(0)
+        && facts.stated_delay_ms(group).is_none()
+        && !facts.is_group_of_job(group)
+        && history.topics.values().all(|it| it.was_read() && !it.is_steady() && it.longest_absence_ms() < DAY_MS / 2)
+        && gaps(facts, group).all(|(position, gap)| gap == 0 || has_expired(position))
 }
 
 /// Returns whether readers are there, and the oldest record has only just arrived. Its timestamp was old by then.

@@ -15,6 +15,8 @@ pub(super) const WARNING_MS: i64 = 480_000;
 const BEHIND_MS: i64 = 120_000;
 const AWAY_MS: i64 = 60_000;
 const STATE_DELAY: &str = "With ottla.health.delay.max.ms, you can state the delay that it may have.";
+const NO_COMMIT: &str = "See whether it fails at its first record. \
+    If it never commits by design, set its ottla.health.delay.max.ms to 999999999999.";
 
 /// Gives each group the worst verdict on its waits.
 pub(super) fn waiting(facts: &Facts, findings: &mut Vec<Finding>) {
@@ -22,7 +24,7 @@ pub(super) fn waiting(facts: &Facts, findings: &mut Vec<Finding>) {
         let mut waits = group.waits(facts);
         waits.sort_by_key(|wait| std::cmp::Reverse(wait.ms));
         let worst = waits.iter().filter_map(|wait| verdict(facts, group, wait)).min_by_key(|it| it.severity);
-        findings.extend(worst.or_else(|| without_commit(group)));
+        findings.extend(worst.or_else(|| without_commit(facts, group)));
     }
 }
 
@@ -33,7 +35,7 @@ fn verdict(facts: &Facts, group: &GroupFacts, wait: &RecordWait<'_>) -> Option<F
         Some(about(group, kind, severity, what, &evidence).affecting(vec![Affected::whole(topic)]))
     };
     let absent = if group.members == Some(0) { "has no members" } else { "has no member for a topic" };
-    if let Some(limit_ms) = group.delay_max_ms {
+    if let Some(limit_ms) = facts.stated_delay_ms(group) {
         let cause = if wait.away_ms > 0 { format!(" It {absent}.") } else { String::new() };
         let cause = format!("Its stated delay is {}.{cause}", span_ms(limit_ms));
         return (*ms > limit_ms).then(|| found(Kind::GroupLate, Warning, "is late", &cause))?;
@@ -45,7 +47,7 @@ fn verdict(facts: &Facts, group: &GroupFacts, wait: &RecordWait<'_>) -> Option<F
         let cause = match is_looping {
             true => "Its members have come and gone three times without moving the offset. See why they end.",
             false if wait.has_commit => "Its readers are there, but leave the offset standing. See their logs.",
-            false => "Its members have never committed there. See whether they fail at their first record.",
+            false => &format!("It has never committed there. {NO_COMMIT}"),
         };
         return found(Kind::GroupBehind, if is_job { Notice } else { Warning }, "makes no progress", cause);
     }
@@ -71,8 +73,21 @@ fn verdict(facts: &Facts, group: &GroupFacts, wait: &RecordWait<'_>) -> Option<F
 }
 
 /// Such a group may hang at its first record, or may have begun at the end of a partition that has been quiet since.
-fn without_commit(group: &GroupFacts) -> Option<Finding> {
-    let evidence = "Its delay is unknown in partitions without a commit. See whether it fails at its first record.";
-    (group.delay_max_ms.is_some() && group.lacks_commits())
-        .then(|| about(group, Kind::GroupLate, Notice, "lacks a first commit", evidence))
+fn without_commit(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
+    let delay_ms = facts.stated_delay_ms(group);
+    let limit_ms = delay_ms.or((!facts.is_group_of_job(group)).then_some(BEHIND_MS))?;
+    let has_uncommitted = |name: &str| {
+        let mut partitions = (0..).zip(facts.topic(name).into_iter().flat_map(|topic| &topic.partitions));
+        partitions.any(|(index, it)| it.offsets() > Some(0) && group.position(name, index).is_none())
+    };
+    let is_due = group.history.as_ref().map_or(delay_ms.is_some(), |history| {
+        history.topics.iter().any(|(name, topic)| {
+            history.sampled_at.saturating_sub(topic.read_at) <= WARNING_MS
+                && topic.read_at.saturating_sub(topic.present_since) > limit_ms
+                && has_uncommitted(name)
+        })
+    });
+    let kind = if delay_ms.is_some() { Kind::GroupLate } else { Kind::GroupBehind };
+    let evidence = format!("Its delay is unknown in partitions without a commit. {NO_COMMIT}");
+    (is_due && group.lacks_commits()).then(|| about(group, kind, Notice, "lacks a first commit", &evidence))
 }

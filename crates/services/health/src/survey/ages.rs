@@ -19,8 +19,8 @@ pub(super) const MARKERS_MAX: i64 = 8;
 /// What is at an offset.
 #[derive(Clone, Copy)]
 pub(super) enum Found {
-    /// The next record has this timestamp, and its consumer holds it back for so long.
-    Record { time_ms: i64, back_off_ms: i64 },
+    /// The next record has this offset and timestamp, and its consumer holds it back for so long. A tier shows no offset.
+    Record { offset: Option<i64>, time_ms: i64, back_off_ms: i64 },
     /// Only markers follow, up to this end of the log.
     Markers(i64),
 }
@@ -44,6 +44,8 @@ struct Times {
 #[derive(Clone, Copy)]
 struct Point {
     offset: i64,
+    /// The offset and the timestamp of the first record from there on.
+    record_offset: Option<i64>,
     time: i64,
     /// Whether this round has needed it. Others are forgotten.
     is_used: bool,
@@ -91,9 +93,9 @@ impl Ages {
         let times = &mut partitions[number];
         times.failed = found.err();
         match found {
-            Ok(Found::Record { time_ms, back_off_ms }) => {
+            Ok(Found::Record { offset: record_offset, time_ms, back_off_ms }) => {
                 times.back_off_ms = back_off_ms;
-                let point = Point { offset, time: time_ms, is_used: false };
+                let point = Point { offset, record_offset, time: time_ms, is_used: false };
                 times.points.insert(times.points.partition_point(|known| known.offset < offset), point);
             }
             Ok(Found::Markers(end)) if times.markers.end == end => {
@@ -116,6 +118,9 @@ impl Ages {
                 position.lag = position.lag.map(|_| 0);
             }
             position.back_off_ms = times.map_or(0, |times| times.back_off_ms);
+            let first = partition.and_then(|it| it.log).map(|log| position.next.max(log.start));
+            let point = times.and_then(|times| times.points.iter().find(|point| Some(point.offset) == first));
+            position.record_offset = point.and_then(|point| point.record_offset);
             position.behind_ms = match position.lag {
                 None => None,
                 Some(0) => Some(0),
@@ -224,9 +229,14 @@ mod tests {
         let place = TopicPartition::new("t", 0);
         assert_eq!(ages.wanted(&facts, 1), [(place.clone(), 100)]);
         assert_eq!(behind(&mut ages, &mut facts), [None, None]);
-        ages.learn(&place, 100, Ok(Found::Record { time_ms: facts.at.0 - 80_000, back_off_ms: 70_000 }));
+        ages.learn(
+            &place,
+            100,
+            Ok(Found::Record { offset: Some(101), time_ms: facts.at.0 - 80_000, back_off_ms: 70_000 }),
+        );
         assert_eq!(behind(&mut ages, &mut facts), [Some(80_000), Some(40_000)]);
         assert_eq!(facts.groups[0].positions[0].back_off_ms, 70_000);
+        assert_eq!([0, 1].map(|index| facts.groups[index].positions[0].record_offset), [Some(101), None]);
         assert_eq!(ages.wanted(&facts, 9), [(place, 600)]);
     }
 

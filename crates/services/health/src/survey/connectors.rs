@@ -14,7 +14,7 @@ use std::sync::Arc;
 /// The beginnings of the keys in a status topic.
 const STATUS_KEYS: [&str; 3] = ["status-connector-", "status-task-", "status-topic-"];
 /// The topics whose first record one round reads.
-const PROBES_MAX: usize = 32;
+const PROBES_MAX: usize = 256;
 
 /// The topics that `status.storage.topic` of the workers names.
 #[derive(Clone, Default, Debug)]
@@ -75,7 +75,6 @@ impl Statuses {
                 !self.probed.contains_key(&topic.id) && topic.partitions.iter().any(|it| it.offsets() > Some(0))
             };
             let mut due = Vec::from_iter(facts.topics.iter().filter(|topic| is_compacted(topic) && is_due(topic)));
-            due.sort_by_key(|topic| !topic.name.contains("stat"));
             due.truncate(PROBES_MAX);
             let probes = due.iter().map(|topic| host.within(RESPONSE_MAX, Box::pin(has_status_key(client, topic))));
             let found = pipelined(probes).await;

@@ -90,6 +90,7 @@ fn new(listing: &GroupListing, before: &Facts) -> GroupFacts {
         letters_fault: known.and_then(|known| known.letters_fault.clone()),
         history: known.and_then(|known| known.history.clone()),
         delay_max_ms: known.and_then(|known| known.delay_max_ms),
+        pattern_delay_ms: known.and_then(|known| known.pattern_delay_ms),
     }
 }
 

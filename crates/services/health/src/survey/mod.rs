@@ -180,7 +180,11 @@ impl Rounds {
         offset: i64,
     ) -> Option<Found> {
         if tiers::may_be_remote(facts, place, offset) {
-            return self.tiers.time_at(facts, place, offset).map(|time_ms| Found::Record { time_ms, back_off_ms: 0 });
+            return self.tiers.time_at(facts, place, offset).map(|time_ms| Found::Record {
+                offset: None,
+                time_ms,
+                back_off_ms: 0,
+            });
         }
         let end = facts.partition(&place.topic, place.partition).and_then(|it| it.log).map_or(offset, |log| log.end);
         host.within(RESPONSE_MAX, Box::pin(find(client, place, offset..end))).await.flatten()
@@ -206,8 +210,11 @@ async fn first_of(client: &Client, place: &TopicPartition, mut range: ReadRange)
         let mut fetched = client.read_range(place, &range).await.ok()?;
         for batch in fetched.by_ref() {
             if let Some(record) = batch.ok()?.records().find(|record| record.offset >= offsets.start) {
-                return (record.timestamp > 0)
-                    .then(|| Found::Record { time_ms: record.timestamp, back_off_ms: back_off_ms(&record) });
+                return (record.timestamp > 0).then(|| Found::Record {
+                    offset: Some(record.offset),
+                    time_ms: record.timestamp,
+                    back_off_ms: back_off_ms(&record),
+                });
             }
         }
         if fetched.reached >= offsets.end {

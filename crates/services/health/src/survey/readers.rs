@@ -32,6 +32,7 @@ pub(super) fn add_reports(text: &str, facts: &mut Facts) {
         let Ok(index) = facts.groups.binary_search_by(|group| (*group.name).cmp(&report.group)) else { continue };
         let group = Arc::make_mut(&mut facts.groups[index]);
         group.delay_max_ms = report.delay_max_ms.map(|ms| ms.max(WAIT_MIN_MS));
+        group.pattern_delay_ms = report.pattern_delay_ms.map(|ms| ms.max(WAIT_MIN_MS));
         group.history = Some(Arc::new(report.history));
     }
 }

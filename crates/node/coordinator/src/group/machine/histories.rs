@@ -25,7 +25,7 @@ pub struct GroupReading {
     pub offsets: Vec<(Arc<str>, i32, i64)>,
     /// The partitions for which a share group has state.
     pub shared: Vec<(Uuid, i32)>,
-    /// Its stored history.
+    /// Its stored history. The text is empty if the group was loaded without one, and None if it was created since.
     pub history: Option<Arc<str>>,
 }
 
@@ -71,6 +71,12 @@ impl Groups {
             Some(text) => self.histories.insert(group, text),
             None => self.histories.remove(&group),
         };
+    }
+
+    pub(super) fn mark_missing_histories(&mut self) {
+        for id in self.groups.keys() {
+            self.histories.entry(id.clone()).or_default();
+        }
     }
 
     /// Loads a record of this kind. A history only advises, so one that cannot be read counts as absent.

@@ -225,6 +225,7 @@ impl Machine for Groups {
             Change::Transactional(producer, epoch, _) => Origin::Transaction(*producer, *epoch),
             Change::Record(_)
             | Change::History(..)
+            | Change::Loaded
             | Change::Classic(..)
             | Change::Share(..)
             | Change::Consumer(..)
@@ -239,6 +240,7 @@ impl Machine for Groups {
     fn replay(&mut self, change: Change) {
         match change {
             Change::History(group, text) => self.replay_history(group, text),
+            Change::Loaded => self.mark_missing_histories(),
             Change::Claim(producer, claim) => self.claims.put(producer, claim),
             Change::Arrived(commit) => self.connections.note(&commit),
             Change::Transactional(producer, epoch, Record::Offset(key, value)) => {
@@ -275,7 +277,10 @@ impl Machine for Groups {
 
     fn begin(&self, now: Now) -> Decision<Groups> {
         let groups = self.groups.iter().flat_map(|(id, group)| group.begin(self.context(id, now)));
-        Decision { changes: groups.chain(self.begin_offsets(now)).collect(), answers: Vec::new() }
+        Decision {
+            changes: groups.chain(self.begin_offsets(now)).chain([Change::Loaded]).collect(),
+            answers: Vec::new(),
+        }
     }
 
     fn encode(&self, change: &Change) -> Result<Option<Stored>, Refused> {
@@ -285,6 +290,7 @@ impl Machine for Groups {
             }
             Change::History(group, text) => Ok(Some(histories::encode(group, text.as_deref()))),
             Change::Image(_)
+            | Change::Loaded
             | Change::Classic(..)
             | Change::Share(..)
             | Change::Consumer(..)

@@ -274,6 +274,24 @@ fn slow_reader_warns_when_it_exceeds_its_stated_delay() {
 }
 
 #[test]
+fn timestamps_in_the_future_do_not_postpone_a_stated_delay() {
+    warns(HOUR, 3 * MINUTE, |world| {
+        world.delay_max = Some(2 * MINUTE);
+        world.feeds[0].write(world.now, world.now + DAY);
+        read(world, true, world.now < HOUR);
+    });
+}
+
+#[test]
+fn group_that_ends_soon_after_an_upgrade_warns_before_retention_reaches_it() {
+    warns(45 * MINUTE, 10 * MINUTE, |world| {
+        world.is_upgraded = true;
+        world.feeds[0].retention = Some(HOUR);
+        serve(world, MINUTE);
+    });
+}
+
+#[test]
 fn first_minutes_of_a_stopped_group_are_a_notice() {
     let mut world = World::default();
     for now in (0..5 * MINUTE).step_by(STEP as usize) {

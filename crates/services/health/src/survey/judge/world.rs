@@ -40,6 +40,8 @@ pub(super) struct World {
     pub(super) is_manual: bool,
     pub(super) is_connector: bool,
     pub(super) delay_max: Option<i64>,
+    /// Whether the group is older than its history.
+    pub(super) is_upgraded: bool,
     history: GroupHistory,
     stored: String,
     /// The last rounds of the console and of the metric.
@@ -76,6 +78,7 @@ impl World {
         if self.now > 0 && self.now % RESTART_EVERY == 0 {
             self.history = self.stored.parse().unwrap();
         }
+        self.history.is_complete |= self.now == 0 && !self.is_upgraded;
         let mut samples = BTreeMap::new();
         for (name, feed) in ["a", "b"].into_iter().zip(&mut self.feeds).filter(|(_, feed)| feed.end > 0) {
             let partitions = [(0, PartitionSample { committed: feed.committed, end: Some(feed.end) })].into();
@@ -126,7 +129,12 @@ impl World {
         facts.at.0 = START_MS + self.now * 1000;
         Arc::make_mut(&mut facts.groups[0]).kind = self.kind;
         let delay_max_ms = self.delay_max.map(|seconds| seconds * 1000);
-        let report = GroupReport { group: name.to_owned(), delay_max_ms, history: self.history.summary() };
+        let report = GroupReport {
+            group: name.to_owned(),
+            delay_max_ms,
+            pattern_delay_ms: None,
+            history: self.history.summary(),
+        };
         readers::add_reports(&report.to_string(), &mut facts);
         facts
     }
@@ -135,7 +143,8 @@ impl World {
     fn add_ages(&self, facts: &mut Facts) {
         for position in &mut Arc::make_mut(&mut facts.groups[0]).positions {
             let first = self.feeds[usize::from(&*position.topic == "b")].first_kept(self.now);
-            position.behind_ms = Some(first.map_or(0, |(.., timestamp)| (self.now - timestamp) * 1000));
+            position.behind_ms = Some(first.map_or(0, |(.., timestamp)| (self.now - timestamp).max(0) * 1000));
+            position.record_offset = first.map(|(offset, ..)| offset);
             position.lag = position.lag.filter(|_| first.is_some()).or(Some(0));
         }
     }

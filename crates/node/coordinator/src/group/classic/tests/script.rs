@@ -209,6 +209,7 @@ impl Scene {
             | Change::Claim(..)
             | Change::Arrived(_)
             | Change::History(..)
+            | Change::Loaded
             | Change::Classic(..)
             | Change::Consumer(..)
             | Change::Streams(..)
