@@ -186,6 +186,7 @@ def subjects_are_kept_from_the_terminal(user: User) -> None:
         equal(json.loads(user.run(f"ottla schemas show {named}")), json.loads(AVRO))
     user.run("ottla schemas delete a/b 1; ottla schemas delete a/b --permanent")
     contains(user.refused("ottla schemas show a/b"), "not found")
+    contains(user.refused("ottla schemas compatibility a/b"), "does not exist")
 
 
 CHECKS = [one_id_has_another_schema_in_each_context,
