@@ -3,9 +3,8 @@
 //! The last rounds show that for a recent offset. For an older one, the record is fetched once and its time is remembered.
 //! An offset between two known ones gets a time between theirs until its own fetch has its turn.
 //! The same fetch shows when a small lag consists only of transaction markers, which no consumer receives.
-//! Timestamps may be event times that are old when they are written. The timestamp of a recent record shows by how much.
 
-use crate::facts::{Facts, PartitionFacts, Position};
+use crate::facts::{Facts, PartitionFacts};
 use ottla_client::{Record, TopicPartition};
 use ottla_host::WallClock;
 use std::collections::BTreeMap;
@@ -20,8 +19,8 @@ pub(super) const MARKERS_MAX: i64 = 8;
 /// What is at an offset.
 #[derive(Clone, Copy)]
 pub(super) enum Found {
-    /// The next record has this timestamp, and its consumer holds it back for so long.
-    Record { time_ms: i64, back_off_ms: i64 },
+    /// The next record has this offset and timestamp, and its consumer holds it back for so long. A tier shows no offset.
+    Record { offset: Option<i64>, time_ms: i64, back_off_ms: i64 },
     /// Only markers follow, up to this end of the log.
     Markers(i64),
 }
@@ -45,6 +44,8 @@ struct Times {
 #[derive(Clone, Copy)]
 struct Point {
     offset: i64,
+    /// The offset and the timestamp of the first record from there on.
+    record_offset: Option<i64>,
     time: i64,
     /// Whether this round has needed it. Others are forgotten.
     is_used: bool,
@@ -70,14 +71,6 @@ impl Ages {
             };
             wanted.push((rank, topic, number, offset));
         });
-        for group in &facts.groups {
-            let Some(limit_ms) = group.delay_max_ms else { continue };
-            for position in group.positions.iter().filter(|it| self.may_be_late(it, facts.at.0 - limit_ms)) {
-                let partition = facts.partition(&position.topic, position.partition);
-                let offset = partition.and_then(first_recent);
-                wanted.extend(offset.map(|offset| (1, &*position.topic, position.partition, offset)));
-            }
-        }
         wanted.sort_unstable();
         wanted.dedup();
         wanted
@@ -85,15 +78,6 @@ impl Ages {
             .take(most)
             .map(|(_, topic, number, offset)| (TopicPartition::new(topic, number), offset))
             .collect()
-    }
-
-    /// Returns whether the known times allow that the oldest unread record was written before `time`.
-    fn may_be_late(&self, position: &Position, time: i64) -> bool {
-        let times = self.0.get(&*position.topic).and_then(|times| times.get(position.partition as usize));
-        let below = times.and_then(|times| times.points.iter().rfind(|point| point.offset <= position.next));
-        position.lag > Some(0)
-            && position.written_after < Some(WallClock(time))
-            && below.is_none_or(|point| point.time < time)
     }
 
     /// Forgets the topics that were deleted since the round before, also if they were created again.
@@ -109,9 +93,9 @@ impl Ages {
         let times = &mut partitions[number];
         times.failed = found.err();
         match found {
-            Ok(Found::Record { time_ms, back_off_ms }) => {
+            Ok(Found::Record { offset: record_offset, time_ms, back_off_ms }) => {
                 times.back_off_ms = back_off_ms;
-                let point = Point { offset, time: time_ms, is_used: false };
+                let point = Point { offset, record_offset, time: time_ms, is_used: false };
                 times.points.insert(times.points.partition_point(|known| known.offset < offset), point);
             }
             Ok(Found::Markers(end)) if times.markers.end == end => {
@@ -134,7 +118,9 @@ impl Ages {
                 position.lag = position.lag.map(|_| 0);
             }
             position.back_off_ms = times.map_or(0, |times| times.back_off_ms);
-            let backdated_ms = times.zip(partition).and_then(|(times, partition)| times.backdated_ms(partition));
+            let first = partition.and_then(|it| it.log).map(|log| position.next.max(log.start));
+            let point = times.and_then(|times| times.points.iter().find(|point| Some(point.offset) == first));
+            position.record_offset = point.and_then(|point| point.record_offset);
             position.behind_ms = match position.lag {
                 None => None,
                 Some(0) => Some(0),
@@ -142,9 +128,6 @@ impl Ages {
                     partition.and_then(|it| self.age((&position.topic, position.partition), it, position.next, now))
                 }
             };
-            let is_seen = position.lag == Some(0) || partition.is_some_and(|it| is_recent(it, position.next));
-            let waited_ms = position.behind_ms.and_then(|ms| Some(ms - if is_seen { 0 } else { backdated_ms? }));
-            position.written_after = position.written_after.max(waited_ms.map(|ms| WallClock(now - ms.max(0))));
         }
         facts.groups = groups;
         for topic in &mut facts.topics {
@@ -183,12 +166,6 @@ impl Ages {
 }
 
 impl Times {
-    /// Returns the age that the timestamp of a recent record had at least when the record was written.
-    fn backdated_ms(&self, partition: &PartitionFacts) -> Option<i64> {
-        let point = self.points.iter().find(|point| is_recent(partition, point.offset))?;
-        Some(partition.pace.older.0.saturating_sub(point.time).max(0))
-    }
-
     fn has_only_markers(&self, offsets: Range<i64>) -> bool {
         self.markers.contains(&offsets.start) && offsets.end <= self.markers.end
     }
@@ -206,11 +183,6 @@ pub(super) fn back_off_ms(record: &Record<'_>) -> i64 {
 /// Returns whether the end of the partition has passed `offset` during the last rounds.
 fn is_recent(partition: &PartitionFacts, offset: i64) -> bool {
     offset >= partition.pace.older.1
-}
-
-/// Returns the first offset that was written during the last rounds.
-fn first_recent(partition: &PartitionFacts) -> Option<i64> {
-    Some(partition.pace.older.1).filter(|offset| partition.log.is_some_and(|log| (log.start..log.end).contains(offset)))
 }
 
 /// Calls `visit` with the first unread offset of each position that has one.
@@ -257,46 +229,15 @@ mod tests {
         let place = TopicPartition::new("t", 0);
         assert_eq!(ages.wanted(&facts, 1), [(place.clone(), 100)]);
         assert_eq!(behind(&mut ages, &mut facts), [None, None]);
-        ages.learn(&place, 100, Ok(Found::Record { time_ms: facts.at.0 - 80_000, back_off_ms: 70_000 }));
+        ages.learn(
+            &place,
+            100,
+            Ok(Found::Record { offset: Some(101), time_ms: facts.at.0 - 80_000, back_off_ms: 70_000 }),
+        );
         assert_eq!(behind(&mut ages, &mut facts), [Some(80_000), Some(40_000)]);
-        assert_eq!(facts.groups[0].positions[0].overdue_ms(), Some(10_000));
+        assert_eq!(facts.groups[0].positions[0].back_off_ms, 70_000);
+        assert_eq!([0, 1].map(|index| facts.groups[index].positions[0].record_offset), [Some(101), None]);
         assert_eq!(ages.wanted(&facts, 9), [(place, 600)]);
-    }
-
-    fn waited(ages: &mut Ages, facts: &mut Facts) -> Option<i64> {
-        ages.fill(facts);
-        facts.groups[0].positions[0].waited_ms(facts.at)
-    }
-
-    #[test]
-    fn old_event_time_is_no_delay_after_a_group_was_seen_at_the_end() {
-        let mut ages = Ages::default();
-        let mut facts = round(&Facts::default(), 0, 200, &[200]);
-        for second in [20, 40, 60] {
-            ages.fill(&mut facts);
-            facts = round(&facts, second, 900, &[200]);
-        }
-        ages.learn(&TopicPartition::new("t", 0), 200, Ok(Found::Record { time_ms: 1, back_off_ms: 0 }));
-        assert_eq!(waited(&mut ages, &mut facts), Some(60_000));
-        assert_eq!(facts.groups[0].positions[0].behind_ms, Some(facts.at.0 - 1));
-    }
-
-    #[test]
-    fn recent_record_shows_how_old_timestamps_are_when_they_are_written() {
-        let (mut ages, first) = (Ages::default(), round(&Facts::default(), 0, 500, &[200]));
-        let learn = |ages: &mut Ages, offset, age_ms| {
-            ages.learn(
-                &TopicPartition::new("t", 0),
-                offset,
-                Ok(Found::Record { time_ms: first.at.0 - age_ms, back_off_ms: 0 }),
-            );
-        };
-        learn(&mut ages, 200, 3_620_000);
-        let mut second = round(&first, 12, 600, &[200]);
-        Arc::make_mut(&mut second.groups[0]).delay_max_ms = Some(60_000);
-        assert_eq!(ages.wanted(&second, 9), [(TopicPartition::new("t", 0), 500)]);
-        learn(&mut ages, 500, 3_600_000);
-        assert_eq!(waited(&mut ages, &mut second), Some(32_000));
     }
 
     #[test]

@@ -7,6 +7,8 @@ mod compare;
 mod connectors;
 mod controllers;
 mod groups;
+#[cfg(test)]
+mod judge;
 mod letters;
 mod markers;
 mod mirrors;
@@ -116,7 +118,7 @@ impl Rounds {
         self.probes.forget_deleted(&facts);
         Box::pin(self.fetch_times(host, client, &facts)).await;
         self.ages.fill(&mut facts);
-        Box::pin(readers::fill(host, &admin, &mut facts)).await;
+        Box::pin(readers::fill(host, client, &mut facts)).await;
         Ok(facts)
     }
 
@@ -178,7 +180,11 @@ impl Rounds {
         offset: i64,
     ) -> Option<Found> {
         if tiers::may_be_remote(facts, place, offset) {
-            return self.tiers.time_at(facts, place, offset).map(|time_ms| Found::Record { time_ms, back_off_ms: 0 });
+            return self.tiers.time_at(facts, place, offset).map(|time_ms| Found::Record {
+                offset: None,
+                time_ms,
+                back_off_ms: 0,
+            });
         }
         let end = facts.partition(&place.topic, place.partition).and_then(|it| it.log).map_or(offset, |log| log.end);
         host.within(RESPONSE_MAX, Box::pin(find(client, place, offset..end))).await.flatten()
@@ -204,8 +210,11 @@ async fn first_of(client: &Client, place: &TopicPartition, mut range: ReadRange)
         let mut fetched = client.read_range(place, &range).await.ok()?;
         for batch in fetched.by_ref() {
             if let Some(record) = batch.ok()?.records().find(|record| record.offset >= offsets.start) {
-                return (record.timestamp > 0)
-                    .then(|| Found::Record { time_ms: record.timestamp, back_off_ms: back_off_ms(&record) });
+                return (record.timestamp > 0).then(|| Found::Record {
+                    offset: Some(record.offset),
+                    time_ms: record.timestamp,
+                    back_off_ms: back_off_ms(&record),
+                });
             }
         }
         if fetched.reached >= offsets.end {

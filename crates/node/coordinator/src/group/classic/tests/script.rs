@@ -208,6 +208,8 @@ impl Scene {
             | Change::Transactional(..)
             | Change::Claim(..)
             | Change::Arrived(_)
+            | Change::History(..)
+            | Change::Loaded
             | Change::Classic(..)
             | Change::Consumer(..)
             | Change::Streams(..)
