@@ -227,13 +227,13 @@ impl GroupRule {
     fn settle(
         &self,
         group: GroupDescription,
-        totals: GroupTotals<'_>,
+        totals: &mut GroupTotals<'_>,
         passes_on: bool,
         out: &mut Downstream<'_>,
     ) -> Done {
         let GroupDescription { key, shown } = group;
         let exists = *totals.rows > 0 || self.total.as_ref() == Some(&key) || ViewBug::EmptyGroup.is_planted();
-        let new = if exists && passes_on { self.results(&key, &totals, out)? } else { Value::Null };
+        let new = if exists && passes_on { self.results(&key, totals, out)? } else { Value::Null };
         let stored = if self.role.holds_result() { Value::Null } else { new.clone() };
         if new != shown {
             self.emit(totals.name, &key, shown, -1, out)?;
@@ -305,7 +305,8 @@ impl ViewOperator for GroupOperator {
         self.bytes = 0;
         let passes_on = self.rule.passes_on(out)?;
         let rule = &self.rule;
-        self.touched.drain(rule.aggregates.len(), |group, totals| rule.settle(group, totals, passes_on, out))?;
+        self.touched
+            .drain(rule.aggregates.len(), |group, mut totals| rule.settle(group, &mut totals, passes_on, out))?;
         if end.is_caught_up {
             self.touched = TouchedGroups::default();
         }
