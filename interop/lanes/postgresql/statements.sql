@@ -30,6 +30,7 @@ SELECT tags[1], tags[0], tags[-1], tags[9] FROM items ORDER BY id
 SELECT initcap('jean-luc o''neil 2b'), lower(name), upper(name), name ILIKE 'äB%' FROM items ORDER BY id
 SELECT ratio::text, 1e10::float8::text, 1e15::float8::text, 0.00001::float8::text, seen::text, flag::text, day::text, tags::text, 'x' || ratio || seen FROM items ORDER BY id
 SELECT address, address->'city', address->>'city', address->'none', address::text, '{"bb":[1,{"c":null}],"a":1}'::jsonb->>'bb' FROM orders ORDER BY id
+SELECT address->'city' IS NULL, address->'zip', address->>'zip', to_jsonb(address) FROM orders ORDER BY id
 0A000 SELECT '{"a":1}'::jsonb = '{"a": 1}'::jsonb
 SELECT substring('abcdef', -1, 3), substring('abcdef', 0), substr('abcdef', 2, 100), substring('abcdef' FROM 2 FOR 2)
 SELECT name LIKE 'a\_b', 'axb' LIKE 'a\_b', 'a%' LIKE 'a!%' ESCAPE '!' FROM items ORDER BY id
@@ -56,6 +57,17 @@ SELECT day + 1, day - DATE '2026-01-01', day + INTERVAL '1 month', seen - TIMEST
 SELECT '{1,NULL}'::int[], '\x00ff'::bytea, 't'::bool, ARRAY['a b', '', NULL, 'q"'], cardinality(tags), 2 = ANY (tags), 12.345::numeric(5, 1) FROM items ORDER BY id
 SELECT generate_series(1, 3), current_schema IS NULL AS n
 SELECT now() > TIMESTAMPTZ '2020-01-01' AS a, current_date = now()::date AS b, quote_ident('a b'), quote_ident('select'), quote_ident('ab')
+SELECT string_agg(DISTINCT x, ','), array_agg(DISTINCT x), string_agg(DISTINCT x, ',') FILTER (WHERE x > 'a') FROM unnest(ARRAY['c', NULL, 'a', 'b', 'a']) x
+SELECT string_to_array('', ','), string_to_array('a_b', ''), string_to_array('ab', NULL), string_to_array(NULL, ','), string_to_array('a,,b,', ',')
+SELECT to_jsonb(seen), to_jsonb(seen::timestamp), to_jsonb(day), to_jsonb(clock), to_jsonb(name), to_jsonb(tags), to_jsonb(flag), to_jsonb(ratio * 10)::text FROM items ORDER BY id
+SELECT array_to_string(ARRAY[seen], ','), array_to_string(ARRAY[flag, true], ','), array_to_string(ARRAY[ratio * 10], ','), array_to_string(tags, '') FROM items ORDER BY id
+SELECT 'Äb c' ~* 'ä', 'Äb c' ~* 'ÄB', regexp_replace('Ää aA', 'ä?a?$', 'x', 'i'), regexp_replace('Ää aA', '[a]', 'x', 'gi'), regexp_replace('<a><b>', '<.*?>', ''), regexp_replace('a bc', '(\w+) (\w+)', '\2')
+22000 SELECT 'Ä' ~* '[ä]'
+0A000 SELECT regexp_replace('aab', 'a*(ab)?', 'x')
+SELECT lpad('a', 3, ''), rpad('abc', 2, ''), lpad('a', -1), rpad('ä', 4, 'xy'), lpad('a', 2), lpad('a', 2, NULL)
+SELECT '2026-01-01 00:00:00.1234567'::timestamp, '00:00:00.1234564'::time, x::timestamptz, x::timestamp FROM unnest(ARRAY['2026-12-31T23:59:59.9999999+02:00']) x
+0A000 SELECT INTERVAL '-1 day 2 hours'
+SELECT to_regtype('hstore') IS NULL AS a, (SELECT typname::text FROM pg_type WHERE oid = to_regtype('integer')) AS b
 
 -- What Grafana's macros become: $__timeGroupAlias, $__timeFilter, $__timeEpoch and $__unixEpochGroup.
 SELECT floor(extract(epoch from seen)/300)*300 AS "time", sum(price) FROM items WHERE seen BETWEEN '2026-03-01T09:00:00.123Z' AND '2026-03-01T11:00:00Z' GROUP BY 1 ORDER BY 1
@@ -65,6 +77,12 @@ SELECT floor(extract(epoch from placed::timestamptz)/3600)*3600 AS "time", avg(c
 
 -- Errors.
 22012 SELECT 1 / 0
+22P02 SELECT 'x'::int
+22P02 SELECT name::int FROM items
+22003 SELECT '99999999999'::int
+22003 SELECT big::int FROM items
+22003 SELECT id + 2147483647 FROM items
+42803 SELECT id, count(*) FROM items
 42703 SELECT nothing FROM items
 42P01 SELECT * FROM nowhere
 42601 SELECT FROM WHERE

@@ -36,6 +36,12 @@ def checks(twins: Twins) -> dict[str, Callable[[], None]]:
             ours = [line for line in twins.psql(twins.ours, query).splitlines()[:-1] if "connect" not in line]
             equal(ours, twins.psql(twins.theirs, query).splitlines()[:-1])
 
+    def extension_types() -> None:
+        """SQLAlchemy asks for this type when it connects."""
+        with twins.connect(twins.ours) as connection:
+            equal(twins.psycopg.types.TypeInfo.fetch(connection, "hstore"), None)
+            equal(twins.psycopg.types.TypeInfo.fetch(connection, "int4").array_oid, 1007)
+
     def same_output(command: list[str]) -> None:
         ours, theirs = (processes.output([*command, url]) for url in (twins.ours, twins.theirs))
         contains(theirs, "Ada")
@@ -43,6 +49,7 @@ def checks(twins: Twins) -> dict[str, Callable[[], None]]:
 
     return {"clients: psql shows the same rows, tables and columns": psql,
             "clients: queries like those of Grafana's editor": editor,
+            "drivers: psycopg looks types up": extension_types,
             "drivers: pgjdbc": lambda: same_output(["java", *cache.QUICK_START, "-cp", cache.project_classes(PROGRAMS / "java"), "Reader"]),
             "drivers: node-postgres": lambda: same_output(cache.node_program(PROGRAMS / "node-postgres", "reader.js")),
             "drivers: pgx": lambda: same_output(cache.go_program(PROGRAMS / "pgx"))}

@@ -61,6 +61,43 @@ class Guards:
             connection.execute("DROP MATERIALIZED VIEW inverses DELETE TOPIC")
         twins.site.tool("topics", "--delete", "--topic", "shares")
 
+    def stalled(self) -> None:
+        """Each client asks for one row of a large result, as a driver with a fetch size does, and then waits."""
+        def message(tag: bytes, body: bytes) -> bytes:
+            return tag + struct.pack(">I", len(body) + 4) + body
+
+        query = b"SELECT repeat('x', 1000) FROM generate_series(1, 2000)"
+        first = message(b"P", b"\0" + query + bytes(3)) + message(b"B", bytes(8)) + message(b"E", b"\0\0\0\0\1") + message(b"H", b"")
+        with contextlib.ExitStack() as opened:
+            clients = [opened.enter_context(socket.create_connection(("127.0.0.1", self.twins.port), timeout=30)) for _ in range(20)]
+            for client in clients:
+                client.sendall(START + first)
+                received = b""
+                while not received.endswith(message(b"s", b"")):
+                    received += (part := client.recv(4096))
+                    assert part, received
+            with self.twins.connect(self.twins.ours) as connection, concurrent.futures.ThreadPoolExecutor() as pool:
+                equal(pool.submit(result, connection, "SELECT 1").result(10)[1], [(1,)])
+            clients[0].sendall(message(b"E", bytes(5)) + message(b"X", b""))
+            assert clients[0].makefile("rb").read().count(b"x" * 1000) > 1000
+
+    def dropped(self) -> None:
+        twins = self.twins
+        create = "CREATE MATERIALIZED VIEW places AS SELECT id, address, address->'zip' AS zip, address->>'city' AS city FROM orders"
+        with twins.connect(twins.ours) as ours, twins.connect(twins.theirs) as theirs:
+            for _ in range(2):
+                for connection in ours, theirs:
+                    connection.execute(create)
+                equal(*(result(it, "SELECT * FROM places ORDER BY id") for it in (ours, theirs)))
+                for connection in ours, theirs:
+                    connection.execute("DROP MATERIALIZED VIEW places")
+                equal(result(ours, "SELECT * FROM places")[:5], "42P01")
+            twins.site.tool("topics", "--create", "--topic", "PLACES", "--config", "cleanup.policy=compact")
+            contains(result(ours, create), "the topic PLACES exists already")
+            twins.site.sql("CREATE MATERIALIZED VIEW places AS SELECT id FROM orders")
+            contains(result(ours, "DROP MATERIALIZED VIEW places"), "Add DELETE TOPIC")
+            ours.execute("DROP MATERIALIZED VIEW places DELETE TOPIC")
+
     def limits(self) -> None:
         contains(self._exchange(START + b"Q\x7f\xff\xff\xff"), "C54000")
         contains(self._exchange(START + b"B\0\0\0\x08\0\0\xff\xff"), "C08P01")
@@ -87,5 +124,7 @@ def checks(twins: Twins) -> dict[str, Callable[[], None]]:
     return {"guards: a transaction has savepoints, and changes no view": guards.transactions,
             "guards: a cancelled or abandoned query ends": guards.cancellation,
             "guards: twenty panels wait their turn": guards.dashboard,
+            "guards: clients that take no rows block no other": guards.stalled,
+            "guards: a dropped view leaves no rows": guards.dropped,
             "guards: an incomplete result is an error": guards.incomplete,
             "guards: messages, connections and the time of a login have limits": guards.limits}

@@ -45,6 +45,9 @@ class SecuredStory:
         contains(self._psql("DROP MATERIALIZED VIEW counts"), "ERROR")
         self._acl("--remove", "COUNTS", "--force")
         until("ada has lost the right", lambda: "42501" in self._psql("SELECT n FROM counts WHERE id = -1"), within_s=10)
+        equal(self._psql("SELECT count(*) FROM information_schema.columns"), "0\n")
+        for action in "PAUSE", "RESUME":
+            contains(self._psql(f"{action} counts"), "42501")
         equal(self.site.rows("SELECT n FROM counts WHERE id = 0"), [(2,)])
 
     def _proxy(self, host: str, more: dict[str, str]) -> list[str]:

@@ -13,7 +13,7 @@ from ..sql.site import single_node, start_services
 ORDERS: list[dict[str, Any]] = [
     {"id": 1, "customer": "Ada", "cents": 250, "is_paid": True, "placed": "2026-03-01T10:00:00Z", "address": {"city": "Köln", "zip": 5}},
     {"id": 2, "customer": "Bob", "cents": 7.5, "is_paid": False, "placed": "2026-03-01T10:07:30.5Z", "address": {"city": "Oslo", "zip": 1}},
-    {"id": 3, "customer": "Ada", "cents": 1, "is_paid": None, "placed": "2026-03-02T23:59:59Z", "address": None},
+    {"id": 3, "customer": "Ada", "cents": 1, "is_paid": None, "placed": "2026-03-02T23:59:59Z", "address": {"zip": "x"}},
     {"id": 4, "customer": "o'brien; --", "cents": -3, "is_paid": True, "placed": "2026-03-03T00:00:00Z", "address": None},
 ]
 ITEMS = """(1, 10000000000, 0.1, 12.50, 'a_b', TRUE, DATE '2026-01-31', TIME '03:04:05.5', TIMESTAMPTZ '2026-03-01T10:00:00.000123Z', ARRAY[1, 2]),

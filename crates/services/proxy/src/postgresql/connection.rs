@@ -3,7 +3,7 @@
 use super::prepared::{Portal, PreparedStatement, types_of};
 use super::replies::{BAD_LOGIN, CANCELLED, PgError, Signal, TOO_LARGE, UNSUPPORTED, first_rows};
 use super::requests::{Binding, CancelKey, ClientMessage, Formats, Target};
-use super::running::{PgPiece, StatementJob};
+use super::running::{NOT_FETCHED, PgPiece, StatementJob};
 use super::socket::{Hangup, PgSocket};
 use super::startup::{Entrance, PgLogin, Visitor};
 use super::state::{REPORTED, SessionState};
@@ -301,7 +301,7 @@ impl Connection {
         let pieces = portal.pieces.as_mut().expect("only a portal that runs waits for a piece");
         let piece = tokio::select! {
             biased;
-            piece = pieces.recv() => piece.ok_or_else(|| PgError::new(CANCELLED, "the query was stopped, because its rows were not fetched in time"))?,
+            piece = pieces.recv() => piece.ok_or_else(|| PgError::new(CANCELLED, NOT_FETCHED))?,
             () = self.cancelled.notified() => return Err(cancelled().into()),
             () = self.socket.closed() => return Err(Failure::Connection(Hangup::Silent)),
         };

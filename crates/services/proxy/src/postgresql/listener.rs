@@ -20,6 +20,8 @@ use tokio::sync::watch;
 
 /// Statements that run at once. The panels of a dashboard arrive together, so further ones wait long.
 const STATEMENTS_MAX: usize = 4;
+/// Further statements whose clients take no rows for a while. They share the memory of all statements.
+const STALLED_MAX: usize = 12;
 const WAIT_MAX: Duration = Duration::from_secs(60);
 /// The time for TLS and the login.
 const LOGIN_MAX: Duration = Duration::from_secs(10);
@@ -106,7 +108,7 @@ fn entrance(service: Arc<Service>, origin: &Origin) -> Result<Entrance, String> 
         );
     }
     let needs_tls = setting("ssl.client.auth").is_some_and(|demand| demand == "required");
-    let gate = QueryGate::new("postgresql", STATEMENTS_MAX, WAIT_MAX);
+    let gate = QueryGate::with_spares("postgresql", STATEMENTS_MAX, STALLED_MAX, WAIT_MAX);
     Ok(Entrance { service, requirement, tls, needs_tls, gate, cancellers: Default::default() })
 }
 

@@ -8,8 +8,8 @@ use super::state::INCOMPLETE_RESULTS;
 use ottla_client::Wait;
 use ottla_host::Host;
 use ottla_sql::{
-    PgContext, PgParameter, PgType, QueryTimeout, ResultColumn, ResultSink, SETTINGS, SqlError, SqlSession, SqlType,
-    Statement, StatementShape, Value, parse_postgres,
+    PgContext, PgParameter, PgType, QueryDeadline, QueryTimeout, ResultColumn, ResultSink, SETTINGS, SqlError,
+    SqlSession, SqlType, Statement, StatementShape, Value, parse_postgres,
 };
 use ottla_web::audit::{Activity, Event, Object, Outcome};
 use std::ops::{ControlFlow, Range};
@@ -19,8 +19,12 @@ use tokio::sync::mpsc;
 
 const TIMEOUT: QueryTimeout =
     QueryTimeout { time_max: Duration::from_secs(60), advice: "The command ottla sql has no such limit." };
+/// The time after which a statement whose client takes no rows makes room for others.
+const STALL_STEP: Duration = Duration::from_millis(500);
 /// The most characters of a statement that the audit records.
 const AUDITED_CHARS_MAX: usize = 16 << 10;
+
+pub(super) const NOT_FETCHED: &str = "the query was stopped, because its rows were not fetched in time";
 
 /// A statement of a script, with all that its thread needs.
 pub(super) struct StatementJob {
@@ -43,6 +47,7 @@ pub(super) struct PgPiece {
 
 struct PieceWriter {
     host: Host,
+    deadline: Arc<QueryDeadline>,
     sender: mpsc::Sender<PgPiece>,
     piece: PgPiece,
     columns: Vec<(ResultColumn, PgType)>,
@@ -106,8 +111,10 @@ impl StatementJob {
         };
         let trail = entrance.service.audit.trail();
         let may_change = login.user.may_change;
-        let mut writer = PieceWriter::new(host.clone(), sender.clone(), &self);
-        let work = move |session, _| {
+        let own_host = host.clone();
+        let own_sender = sender.clone();
+        let work = move |session, deadline| {
+            let mut writer = PieceWriter::new(own_host, deadline, own_sender, &self);
             let mut activity = Activity::Read;
             let end = self.execute(session, may_change, &mut activity, &mut writer);
             let outcome = match &end {
@@ -158,10 +165,11 @@ impl StatementJob {
 }
 
 impl PieceWriter {
-    fn new(host: Host, sender: mpsc::Sender<PgPiece>, job: &StatementJob) -> PieceWriter {
+    fn new(host: Host, deadline: Arc<QueryDeadline>, sender: mpsc::Sender<PgPiece>, job: &StatementJob) -> PieceWriter {
         let takes_flaws = job.context.variables.get(INCOMPLETE_RESULTS).is_some_and(|value| value == "warning");
         PieceWriter {
             host,
+            deadline,
             sender,
             piece: PgPiece::default(),
             columns: Vec::new(),
@@ -173,20 +181,25 @@ impl PieceWriter {
 
     fn send(&mut self) -> ControlFlow<()> {
         let sent = match self.sender.try_send(std::mem::take(&mut self.piece)) {
-            Err(mpsc::error::TrySendError::Full(piece)) => {
-                self.host.within(STALL_MAX, self.sender.send(piece)).wait().is_some_and(|it| it.is_ok())
-            }
+            Err(mpsc::error::TrySendError::Full(piece)) => self.send_late(piece),
             sent => sent.is_ok(),
         };
         if !sent {
-            self.failure.get_or_insert_with(|| {
-                PgError::new(
-                    CANCELLED,
-                    format!("the query was stopped, because its client has taken no rows for {STALL_MAX:?}"),
-                )
-            });
+            self.failure.get_or_insert_with(|| PgError::new(CANCELLED, NOT_FETCHED));
         }
         self.pause(false)
+    }
+
+    /// Waits until the client has taken the piece before this one. Returns false if the statement has to end first.
+    fn send_late(&self, piece: PgPiece) -> bool {
+        for _ in 0..STALL_MAX.as_millis() / STALL_STEP.as_millis() {
+            match self.host.within(STALL_STEP, self.sender.reserve()).wait() {
+                Some(room) => return room.map(|room| room.send(piece)).is_ok(),
+                None if self.deadline.note_stall() => {}
+                None => break,
+            }
+        }
+        false
     }
 }
 

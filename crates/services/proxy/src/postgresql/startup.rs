@@ -20,6 +20,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use tokio::sync::Notify;
 
+/// The listener speaks protocol 3.0. A client that asks for another minor version is told so.
+const SPOKEN_MINOR_VERSION: u32 = 0;
 /// The size of a message before the login.
 const GREETING_BYTES_MAX: usize = 10_000;
 /// A client may ask for GSS and for TLS before it starts.
@@ -108,7 +110,7 @@ impl Startup<'_> {
         }
         let (extensions, settings): (Vec<[&str; 2]>, Vec<_>) =
             self.settings.iter().partition(|[name, _]| name.starts_with("_pq_."));
-        if self.minor_version > 0 || !extensions.is_empty() {
+        if self.minor_version != SPOKEN_MINOR_VERSION || !extensions.is_empty() {
             socket.replies.version(&Vec::from_iter(extensions.iter().map(|[name, _]| *name)));
         }
         let name = settings.iter().find(|[name, _]| *name == "user").map_or("", |[_, value]| value);

@@ -113,11 +113,18 @@ impl Relation {
         self.is_undeclared() && self.value.encoding.format == RecordFormat::Json
     }
 
-    /// Returns it with `NUMERIC` in place of some types that were inferred from plain JSON.
-    pub(crate) fn with_numeric(mut self, is_replaced: fn(&SqlType) -> bool) -> Relation {
+    /// Returns it with the types that plain JSON has in the dialect `postgresql`. A nested field is the record's own JSON, which
+    /// a type from samples could not reproduce. The rows of captured changes are read from their structs, so those stay.
+    pub(crate) fn with_postgres_types(mut self, is_numeric: fn(&SqlType) -> bool) -> Relation {
         if self.is_inferred() {
-            self.value
-                .map_types(|of| of.with_leaves(&|it| if is_replaced(it) { SqlType::Numeric } else { it.clone() }));
+            let has_changes = self.changed_fields().is_some();
+            let is_plain_array = |of: &SqlType| matches!(of, SqlType::Array(it) if !it.is_nested() && !it.has_json());
+            self.value.map_types(|of| {
+                if of.is_nested() && !is_plain_array(of) && !has_changes {
+                    return SqlType::Json { has_times: false };
+                }
+                of.with_leaves(&|it| if is_numeric(it) { SqlType::Numeric } else { it.clone() })
+            });
         }
         self
     }

@@ -9,7 +9,7 @@ use crate::finite::FinitePlanner;
 use crate::formats::{NameCase, PartEncoding, PartLayout, ProtobufNulls, RecordFormat};
 use crate::settings::{ERRORS_AS_NULL, NULLS, TASKS, TOPIC_PREFIX};
 use crate::stored::{StoredQuery, ViewDefinition};
-use crate::syntax::tree::{CreateRelation, Identifier, RelationKind, Select, StatementTree};
+use crate::syntax::tree::{CreateRelation, Dialect, Identifier, RelationKind, Select, StatementTree};
 use crate::syntax::{Statement, parse};
 use crate::types::SqlType;
 use crate::view::{PackedPlan, StoredPlan};
@@ -142,8 +142,12 @@ impl Definer<'_> {
     ) -> Checked<Relation> {
         let options = RelationOptions::new(&create.properties)?;
         let name = create.name.name();
-        let written =
-            |of: &SqlType| if of.has_json() || *of == SqlType::CalendarInterval { of.declarable() } else { of.uncut() };
+        let has_jsonb = create.select.as_ref().is_some_and(|select| select.dialect == Dialect::Postgres);
+        let written = |of: &SqlType| match of {
+            SqlType::Json { .. } if has_jsonb => of.clone(),
+            _ if of.has_json() || *of == SqlType::CalendarInterval => of.declarable(),
+            _ => of.uncut(),
+        };
         let columns = Vec::from_iter(plan.columns.iter().map(|it| (it.name.clone(), it.of.with_leaves(&written))));
         let key = key_columns(plan, &columns, before);
         // A sink that reads the sources needs a schema, and gets it in the same way.

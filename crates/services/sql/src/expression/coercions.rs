@@ -3,7 +3,7 @@
 use super::binder::constant;
 use super::cut_times::{cut_alike, cut_whole_literals};
 use super::{Expression, Operator};
-use crate::error::Checked;
+use crate::error::{Checked, ErrorClass};
 use crate::syntax::tree::{Term, TermForm};
 use crate::types::{SqlType, can_cast, parse_as, time};
 use ottla_connector::Value;
@@ -55,10 +55,20 @@ pub(super) fn text_literal(operand: &Expression) -> Option<&str> {
     if let Operator::Constant(Value::String(text)) = &operand.operator { Some(text) } else { None }
 }
 
+/// Returns the class of the error for a literal text that is no value of a type.
+pub(super) fn misfit_class(text: &str, to: &SqlType) -> ErrorClass {
+    match to {
+        _ if to.is_temporal() || *to == SqlType::Interval => ErrorClass::BadValue,
+        _ if to.is_integer() && text.trim().parse::<i128>().is_ok() => ErrorClass::OutOfRange,
+        SqlType::Decimal { .. } if parse_as(text, &SqlType::Numeric).is_ok() => ErrorClass::OutOfRange,
+        _ => ErrorClass::BadText,
+    }
+}
+
 /// Reads a literal text as the type of its neighbours, as in `id IN ('1', 2)`. Other expressions stay as they are.
 pub(super) fn convert_literal(operand: &mut Expression, to: &SqlType) -> Checked<()> {
     let Some(text) = text_literal(operand).filter(|_| can_cast(&SqlType::String, to)) else { return Ok(()) };
-    let misfit = || operand.span.error(format!("the text is no {to}"));
+    let misfit = || operand.span.error(format!("the text is no {to}")).of_class(misfit_class(text, to));
     *operand = match parse_as(text, to) {
         Ok(value) if !matches!(to, SqlType::Decimal { .. }) => {
             Expression::leaf(Operator::Constant(value), to.clone(), operand.span)

@@ -83,7 +83,7 @@ pub(super) fn plain_type(json: &str) -> SqlType {
 pub(super) fn is_expected(json: &str, of: &SqlType) -> bool {
     match (json.as_bytes().first(), of) {
         (Some(b'n'), _) | (Some(b't' | b'f'), SqlType::Boolean) => true,
-        (Some(b'"'), _) => of.is_text(),
+        (Some(b'"'), _) => of.is_text() && !matches!(of, SqlType::Json { .. }),
         (Some(b'-' | b'0'..=b'9'), SqlType::Double) => json.len() < 16 || json.contains('.'),
         (Some(b'-' | b'0'..=b'9'), SqlType::Numeric) => true,
         (Some(b'-' | b'0'..=b'9'), SqlType::JsonOrText { .. }) => false,

@@ -1,10 +1,10 @@
 //! The functions from which the dialect `postgresql` builds those of PostgreSQL that differ from the usual ones.
 
 use super::Arguments;
-use super::FunctionBody::Strict;
+use super::FunctionBody::{Lenient, Strict};
 use super::call::{limited, string};
 use crate::syntax::tree::Arithmetic;
-use crate::types::postgres::{PgType, jsonb_text, text_of, without_zone};
+use crate::types::postgres::{PgType, jsonb_of, jsonb_text, rounded_time, text_of, without_zone};
 use crate::types::{Computed, DIVISION_BY_ZERO, SqlType, bad, cast, decimal, of_decimals};
 use ottla_connector::Value;
 use ottla_connector::data::Decimal;
@@ -30,13 +30,24 @@ functions! {
         Strict(|it| Ok(string(format!("{:.14e}", it.double(0)))));
     "PG_TEXT" "ANY -> STRING" "Returns a value as PostgreSQL writes it." "PG_TEXT(ARRAY[TRUE, NULL])" => r#""{t,NULL}""#,
         Strict(|it| Ok(string(text_of(it.value(0), &it.site.types[0], PgType::of(&it.site.types[0])))));
+    "PG_JSON" "ANY -> JSON" "Returns a value as PostgreSQL's `to_jsonb` does." "PG_JSON(ARRAY[1, NULL])" => r#""[1, null]""#,
+        Strict(|it| Ok(string(jsonb_of(it.value(0), &it.site.types[0]))));
+    "JOIN_TEXTS" "ARRAY<C>, STRING -> STRING" "Like `ARRAY_TO_STRING`, with the texts of `PG_TEXT`." "JOIN_TEXTS(ARRAY[TRUE, FALSE], '+')" => r#""t+f""#, Strict(joined);
+    "SPLIT_TEXT" "STRING, STRING -> ARRAY<STRING>" "Like `SPLIT`, but an empty text has no parts, an empty delimiter occurs nowhere, and null splits into characters."
+        "SPLIT_TEXT('ab', '')" => r#"["ab"]"#, Lenient(split);
+    "PAD_START" "STRING, INT, [STRING] -> STRING" "Like `LPAD`, but an empty filling adds nothing, and a negative length is 0." "PAD_START('a', 3, '')" => r#""a""#,
+        Strict(|it| padding(it).map(|[own, fill]| string(fill + &own)));
+    "PAD_END" "STRING, INT, [STRING] -> STRING" "Like `PAD_START`, at the end." "PAD_END('a', 3, '-')" => r#""a--""#,
+        Strict(|it| padding(it).map(|[own, fill]| string(own + &fill)));
+    "ROUND_MICROS" "STRING -> STRING" "Returns the text of a time, so that a cast rounds it to microseconds." "ROUND_MICROS('12:00:00.9999999')" => r#""12:00:01""#,
+        Strict(|it| Ok(string(rounded_time(it.text(0)))));
     "JSONB_TEXT" "STRING -> STRING" "Returns JSON as the operator `->>` does for `jsonb`." "JSONB_TEXT('[1,2]')" => r#""[1, 2]""#, Strict(json_as_text);
     "LOWER_ASCII" "STRING -> STRING" "Like `LCASE`, for the letters of ASCII." "LOWER_ASCII('ÄB')" => r#""Äb""#, Strict(|it| Ok(string(it.text(0).to_ascii_lowercase())));
     "UPPER_ASCII" "STRING -> STRING" "Like `UCASE`, for the letters of ASCII." "UPPER_ASCII('äb')" => r#""äB""#, Strict(|it| Ok(string(it.text(0).to_ascii_uppercase())));
     "INITCAP_ASCII" "STRING -> STRING" "Like `INITCAP`, with words of the letters and digits of ASCII." "INITCAP_ASCII('jean-luc')" => r#""Jean-Luc""#, Strict(capitalized);
     "SUBSTRING_FROM" "STRING, BIGINT, [BIGINT] -> STRING" "Like `SUBSTRING`, but positions below 1 lie before the text." "SUBSTRING_FROM('abc', 0, 2)" => r#""a""#, Strict(part);
     "REPLACE_PART" "STRING, STRING, STRING -> STRING" "Like `REPLACE`, but an empty text occurs nowhere." "REPLACE_PART('ab', '', '-')" => r#""ab""#, Strict(replaced);
-    "POSIX_PATTERN" "STRING -> STRING" "Translates a regular expression of PostgreSQL, and fails if it would match other texts here." "POSIX_PATTERN('a.')" => r#""(?s)a.""#, Strict(java_pattern);
+    "POSIX_PATTERN" "STRING, [STRING] -> STRING" "Translates a regular expression of PostgreSQL with its flags, and fails if it would match other texts here." "POSIX_PATTERN('a.')" => r#""(?s)a.""#, Strict(java_pattern);
     "POSIX_ZONE" "STRING -> STRING" "Translates a zone of PostgreSQL, in which positive offsets lie west of Greenwich." "POSIX_ZONE('+02:00')" => r#""-02:00""#, Strict(zone);
     "WITHOUT_ZONE" "STRING -> STRING" "Removes the offset from the text of a time." "WITHOUT_ZONE('12:00+02')" => r#""12:00""#, Strict(|it| Ok(string(without_zone(it.text(0)))));
     "QUOTE_IDENT" "STRING -> STRING" "Puts a name into double quotes if it needs them." "QUOTE_IDENT('a b')" => r#""\"a b\"""#, Strict(quoted);
@@ -78,6 +89,31 @@ fn json_as_text(arguments: &Arguments<'_>) -> Computed<Value> {
         .map_or_else(|_| string(jsonb_text(json)), |text| text.map_or(Value::Null, string)))
 }
 
+fn joined(arguments: &Arguments<'_>) -> Computed<Value> {
+    let SqlType::Array(of) = &arguments.site.types[0] else { return Ok(Value::Null) };
+    limited(arguments.items(0).len().saturating_mul(arguments.text(1).len()))?;
+    let present = arguments.items(0).iter().filter(|item| **item != Value::Null);
+    Ok(string(Vec::from_iter(present.map(|item| text_of(item, of, PgType::of(of)))).join(arguments.text(1))))
+}
+
+fn split(arguments: &Arguments<'_>) -> Computed<Value> {
+    match [0, 1].map(|at| arguments.value(at).as_str()) {
+        [None, _] => Ok(Value::Null),
+        [Some(""), _] => arguments.array([]),
+        [Some(text), None] => arguments.array(text.chars().map(string)),
+        [Some(text), Some("")] => arguments.array([string(text)]),
+        [Some(text), Some(delimiter)] => arguments.array(text.split(delimiter).map(string)),
+    }
+}
+
+/// Returns the part of a text that fits a length, and the filling for the rest.
+fn padding(arguments: &Arguments<'_>) -> Computed<[String; 2]> {
+    let length = usize::try_from(arguments.integer(1)).unwrap_or(0);
+    let own = String::from_iter(arguments.text(0).chars().take(length));
+    let missing = limited(length - own.chars().count())?;
+    Ok([own, arguments.value(2).as_str().unwrap_or(" ").chars().cycle().take(missing).collect()])
+}
+
 fn capitalized(arguments: &Arguments<'_>) -> Computed<Value> {
     let mut is_in_word = false;
     let letter = |letter: char| {
@@ -114,7 +150,8 @@ fn java_pattern(arguments: &Arguments<'_>) -> Computed<Value> {
     {
         return Err(differs(part));
     }
-    let mut java = "(?s)".to_owned();
+    let ignores_case = arguments.text(1).contains('i');
+    let mut java = if ignores_case { "(?si)" } else { "(?s)" }.to_owned();
     let mut is_in_brackets = false;
     let mut letters = pattern.chars();
     while let Some(letter) = letters.next() {
@@ -124,6 +161,11 @@ fn java_pattern(arguments: &Arguments<'_>) -> Computed<Value> {
                 next => return Err(differs(&String::from_iter([letter].into_iter().chain(next)))),
             },
             '$' if !is_in_brackets => java += r"\z",
+            // In the collation C, only the letters of ASCII have another case.
+            _ if ignores_case && !letter.is_ascii() && is_in_brackets => {
+                return Err(differs("ignoring the case of brackets with characters outside of ASCII"));
+            }
+            _ if ignores_case && !letter.is_ascii() => java.extend("(?-i:".chars().chain([letter, ')'])),
             '[' if is_in_brackets => java += r"\[",
             _ => {
                 is_in_brackets = letter == '[' || is_in_brackets && letter != ']';

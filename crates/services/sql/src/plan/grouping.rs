@@ -1,7 +1,7 @@
 //! Plans `GROUP BY`. The row of a group has its keys, the bounds of its window, and the results of its aggregates.
 
 use super::sources::Purpose;
-use crate::error::Checked;
+use crate::error::{Checked, ErrorClass};
 use crate::expression::{Binder, Expression, Operator};
 use crate::functions::{Aggregator, CallSite, FunctionBody, MEMBER_COUNT};
 use crate::settings::{DISTINCT_STATE, QuerySettings};
@@ -154,7 +154,9 @@ impl Grouping {
             };
             Some(part.as_column(at))
         });
-        ungrouped.map_or(Ok(()), |span| Err(span.error("this column must be in GROUP BY, or within an aggregate")))
+        ungrouped.map_or(Ok(()), |span| {
+            Err(span.error("this column must be in GROUP BY, or within an aggregate").of_class(ErrorClass::Ungrouped))
+        })
     }
 
     /// Checks that rows can leave their group again, as those of a table do when they change.

@@ -6,11 +6,12 @@
 use super::catalog_topic::CatalogSnapshot;
 use super::dispatch::SqlSession;
 use super::listings::queries_named;
+use super::postgres::check_own_topic;
 use super::topics::WAIT_MAX;
 use super::warnings::narrow_reader_warnings;
 use crate::bare::ResultSink;
 use crate::catalog::Relation;
-use crate::define::{CatalogEntry, Definition, MissingTopic, TopicCatalog};
+use crate::define::{CatalogEntry, Definition, MissingTopic, SqlCatalog, TopicCatalog};
 use crate::error::{Checked, SqlError};
 use crate::settings::{DEAD_LETTERS, OFFSET_RESET};
 use crate::stored::{REGISTRY_URL, StoredQuery, group_of};
@@ -38,6 +39,7 @@ impl SqlSession {
         snapshot: &mut CatalogSnapshot,
         out: &mut dyn ResultSink,
     ) -> Checked<()> {
+        check_own_topic(&definition)?;
         let title = title(&definition.entry);
         let (mut is_missing, mut is_outdated) = (false, false);
         if let Some(query) = &definition.entry.query {
@@ -296,6 +298,13 @@ impl SqlSession {
         }
         out.done(&format!("Dropped the type {}.", name.name()));
         Ok(())
+    }
+
+    /// Demands the rights of `DROP`, because a worker without a login would let each client of the listener pause a query.
+    pub(super) fn check_control(&self, catalog: &SqlCatalog, name: &Identifier) -> Checked<()> {
+        self.topics.check_right(super::CATALOG_TOPIC, Operation::Write)?;
+        let mut queries = queries_named(catalog, name)?.into_iter().filter_map(|entry| entry.query.as_ref());
+        queries.try_for_each(|query| self.check_owner(&query.target))
     }
 
     pub(super) fn control(

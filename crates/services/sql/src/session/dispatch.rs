@@ -2,6 +2,7 @@
 
 use super::cache::SessionCache;
 use super::catalog_topic::{CATALOG_TOPIC, CatalogSnapshot};
+use super::postgres::dropping_rows;
 use super::topics::ClusterTopics;
 use super::workers::ConnectApi;
 use crate::bare::ResultSink;
@@ -13,7 +14,7 @@ use crate::formats::RemoteSchemas;
 use crate::functions::SqlFunction;
 use crate::settings::{MEMORY, QuerySettings};
 use crate::syntax::Statement;
-use crate::syntax::tree::StatementTree;
+use crate::syntax::tree::{Dialect, StatementTree};
 use crate::topology::ColumnMasks;
 use crate::types::TimeRules;
 use ottla_client::Client;
@@ -126,12 +127,21 @@ impl SqlSession {
             }
             StatementTree::InsertValues(rows) => self.insert(definer, rows, out),
             StatementTree::Drop(drop) => {
+                let drop = &match statement.dialect {
+                    Dialect::Ottla => drop.clone(),
+                    Dialect::Postgres => dropping_rows(definer, drop)?,
+                };
                 self.drop_relation(definer.dropped(drop)?.cloned().as_ref(), drop, &mut snapshot, out)
             }
             StatementTree::DropType { name, may_be_missing } => {
                 self.drop_type(name, *may_be_missing, &mut snapshot, out)
             }
-            StatementTree::Control(action, name) => self.control(*action, name, &mut snapshot, out),
+            StatementTree::Control(action, name) => {
+                if statement.dialect == Dialect::Postgres {
+                    self.check_control(catalog, name)?;
+                }
+                self.control(*action, name, &mut snapshot, out)
+            }
             StatementTree::Show(listed) => self.show(*listed, catalog, out),
             StatementTree::Describe(name) => super::listings::describe(definer, name, out),
             StatementTree::DescribeFunction(name) => super::listings::describe_function(name, out),

@@ -8,7 +8,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{Notify, Semaphore, SemaphorePermit, oneshot};
 
 /// The memory of one statement.
 const MEMORY_MAX_BYTES: usize = 64 << 20;
@@ -22,8 +22,10 @@ const GRACE: Duration = Duration::from_secs(1);
 pub struct QueryGate {
     /// A permit for each statement that runs or waits.
     admitted: Semaphore,
-    /// A permit for each name in `idle`.
+    /// A permit of `threads` or `spares` for each name in `idle`.
     threads: Semaphore,
+    /// A statement whose client has stalled exchanges its permit for one of these.
+    spares: Semaphore,
     /// A leaf lock.
     idle: Mutex<Vec<String>>,
     wait_max: Duration,
@@ -59,6 +61,7 @@ pub struct QueryDeadline {
     /// A leaf lock.
     end: Mutex<Monotonic>,
     is_cancelled: AtomicBool,
+    stalled: Notify,
 }
 
 /// Cancels the statement and frees its thread. The work of a thread runs in order, so the next statement waits for this one.
@@ -71,10 +74,16 @@ struct BusyThread<'a> {
 impl QueryGate {
     /// Returns a gate that runs so many statements at once. A further one waits for at most `wait_max`.
     pub fn new(name: &str, threads: usize, wait_max: Duration) -> QueryGate {
+        QueryGate::with_spares(name, threads, 0, wait_max)
+    }
+
+    /// Like [`QueryGate::new`], with further threads for statements that have called [`QueryDeadline::note_stall`].
+    pub fn with_spares(name: &str, threads: usize, spares: usize, wait_max: Duration) -> QueryGate {
         QueryGate {
-            admitted: Semaphore::new(threads + QUEUE_MAX),
+            admitted: Semaphore::new(threads + spares + QUEUE_MAX),
+            spares: Semaphore::new(spares),
             threads: Semaphore::new(threads),
-            idle: Mutex::new((0..threads).rev().map(|number| format!("{name}-{number}")).collect()),
+            idle: Mutex::new((0..threads + spares).rev().map(|number| format!("{name}-{number}")).collect()),
             wait_max,
         }
     }
@@ -91,14 +100,20 @@ impl QueryGate {
         let host = session.topics.client.host().clone();
         let mut abandoned = pin!(abandoned);
         let _admitted = self.admitted.try_acquire().map_err(|_| GateError::Busy)?;
-        let _permit = tokio::select! {
+        let mut permit = tokio::select! {
             biased;
-            permit = host.within(self.wait_max, self.threads.acquire()) => permit.ok_or(GateError::Busy)?,
+            permit = host.within(self.wait_max, self.threads.acquire()) => permit.and_then(Result::ok).ok_or(GateError::Busy)?,
             () = &mut abandoned => return Err(GateError::Abandoned),
         };
         let name = self.idle.lock().pop().expect("each permit stands for an idle thread");
         let end = Mutex::new(host.clock.monotonic() + timeout.time_max);
-        let deadline = Arc::new(QueryDeadline { host: host.clone(), timeout, end, is_cancelled: false.into() });
+        let deadline = Arc::new(QueryDeadline {
+            host: host.clone(),
+            timeout,
+            end,
+            is_cancelled: false.into(),
+            stalled: Notify::new(),
+        });
         let thread = BusyThread { gate: self, name, deadline: deadline.clone() };
         let process_bytes = (host.reserves.memory_bytes() / PROCESS_MEMORY_PART).max(2 * MEMORY_MAX_BYTES);
         session.memory = MemoryLimits { query_bytes: MEMORY_MAX_BYTES, process_bytes };
@@ -110,12 +125,31 @@ impl QueryGate {
         tokio::select! {
             biased;
             () = &mut running => {}
-            () = abandoned => {
+            () = async {
+                tokio::select! {
+                    biased;
+                    () = abandoned => {}
+                    () = self.displaced(&thread.deadline, &mut permit) => {}
+                }
+            } => {
                 thread.deadline.is_cancelled.store(true, Ordering::Relaxed);
                 running.await;
             }
         }
         result.try_recv().map_err(|_| GateError::Stopping)
+    }
+
+    /// Gives a stalled statement a spare permit. Returns only if none is left and the gate is full, so that the statement must end.
+    async fn displaced<'a>(&'a self, deadline: &QueryDeadline, permit: &mut SemaphorePermit<'a>) {
+        loop {
+            deadline.stalled.notified().await;
+            if let Ok(spare) = self.spares.try_acquire() {
+                *permit = spare;
+                return std::future::pending().await;
+            } else if self.threads.available_permits() == 0 {
+                return;
+            }
+        }
     }
 }
 
@@ -135,6 +169,12 @@ impl QueryDeadline {
     /// Gives a query that keeps running its whole time again.
     pub fn renew(&self) {
         *self.end.lock() = self.host.clock.monotonic() + self.timeout.time_max;
+    }
+
+    /// Reports that the client takes no rows, so that the statement blocks no other. Returns whether it may wait longer.
+    pub fn note_stall(&self) -> bool {
+        self.stalled.notify_one();
+        !self.is_cancelled.load(Ordering::Relaxed)
     }
 
     fn stop_reason(&self) -> Option<String> {

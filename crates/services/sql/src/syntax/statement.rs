@@ -63,6 +63,7 @@ const UNSUPPORTED: [(&str, &str); 20] = [
 pub struct Statement<'a> {
     pub(crate) tree: StatementTree,
     pub(crate) span: Span,
+    pub(crate) dialect: Dialect,
     /// Whether it creates a table that a stream joins later in the script.
     pub(crate) is_joined_later: bool,
     script: &'a str,
@@ -129,7 +130,10 @@ pub fn parse_with<'a>(script: &'a str, parameters: &[Value]) -> Result<Vec<State
                 };
                 unused_dialect = Some(span);
             }
-            tree => statements.push(Statement { tree, span, is_joined_later: false, script }),
+            tree => {
+                let dialect = if postgres.is_some() { Dialect::Postgres } else { Dialect::Ottla };
+                statements.push(Statement { tree, span, dialect, is_joined_later: false, script });
+            }
         }
         Ok(())
     })?;
@@ -147,6 +151,7 @@ pub fn parse_postgres<'a>(script: &'a str, context: &PgContext) -> Result<Statem
         statements.push(Statement {
             tree: tree_of(script, tokens, &[], Some(context))?,
             span,
+            dialect: Dialect::Postgres,
             is_joined_later: false,
             script,
         });

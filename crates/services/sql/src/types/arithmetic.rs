@@ -8,6 +8,7 @@ use ottla_connector::Value;
 use ottla_connector::data::Decimal;
 
 pub(crate) const DIVISION_BY_ZERO: &str = "division by zero";
+pub(super) const OVERFLOW: &str = "the result is too large for";
 
 /// The fewest digits behind the point of a quotient of decimals.
 const QUOTIENT_SCALE_MIN: u32 = 6;
@@ -131,7 +132,7 @@ fn of_integers(operator: Arithmetic, left: i64, right: i64, of: &SqlType) -> Com
         _ if of.is_timestamp() => Some(Value::Timestamp(number)),
         _ => Some(Value::Int64(number)),
     };
-    result.and_then(narrowed).ok_or_else(|| bad(format!("the result is too large for {of}; CAST to a wider type")))
+    result.and_then(narrowed).ok_or_else(|| bad(format!("{OVERFLOW} {of}; CAST to a wider type")))
 }
 
 /// Two whole values of an inferred `BIGINT` are divided as integers. An exact quotient in other rows would not match those.

@@ -6,6 +6,9 @@ use crate::syntax::read_interval;
 use ottla_connector::Value;
 use ottla_connector::data::{Decimal, Logical, date};
 
+pub(super) const NUMBER_MISFIT: &str = "the number does not fit";
+pub(super) const TEXT_MISFIT: &str = "the text is no";
+
 pub(crate) fn can_cast(from: &SqlType, to: &SqlType) -> bool {
     use SqlType::{Array, Bytes, Date, Map, Null, String, Struct, Time, Timestamp};
     match (&from.declarable(), &to.declarable()) {
@@ -91,7 +94,7 @@ pub(crate) fn parse_as(text: &str, to: &SqlType) -> Computed<Value> {
         | SqlType::Map(..)
         | SqlType::Struct(_) => None,
     };
-    parsed.ok_or_else(|| bad(format!("the text is no {to}")))
+    parsed.ok_or_else(|| bad(format!("{TEXT_MISFIT} {to}")))
 }
 
 /// A field in another case counts if the struct has none in this case, and if no field of the target has its own spelling.
@@ -107,13 +110,11 @@ fn date_of(value: &Value) -> Computed<Value> {
 }
 
 fn with_micros(value: &Value, to: &SqlType) -> Computed<Value> {
-    time::micros(value)
-        .and_then(|it| time::of_micros(it, to))
-        .ok_or_else(|| bad(format!("the number does not fit {to}")))
+    time::micros(value).and_then(|it| time::of_micros(it, to)).ok_or_else(|| bad(format!("{NUMBER_MISFIT} {to}")))
 }
 
 fn number_as(value: &Value, to: &SqlType) -> Computed<Value> {
-    let misfit = || bad(format!("the number does not fit {to}"));
+    let misfit = || bad(format!("{NUMBER_MISFIT} {to}"));
     let exact = || decimal::of_value(value).ok_or_else(misfit);
     let whole = || match value.as_i64() {
         Some(number) => Ok(number),

@@ -20,10 +20,22 @@ pub use sql_type::SqlType;
 pub(crate) use sql_type::{NamedTypes, cast_target, first_repeated, names_json, refuse_json_parts};
 pub(crate) use time_rules::{COARSE_MS_MAX, TimeRules};
 
+use crate::error::ErrorClass;
 use ottla_connector::data::BadRecord;
 
 /// The result of a computation that a record can make fail.
 pub(crate) type Computed<T> = Result<T, BadRecord>;
+
+/// Returns the class of a failed computation, which carries only its text.
+pub(crate) fn failure_class(BadRecord(why): &BadRecord) -> ErrorClass {
+    let is_time = |of: &str| ["DATE", "TIME", "INTERVAL"].iter().any(|name| of.contains(name));
+    match why.split_once(cast::TEXT_MISFIT) {
+        Some((_, of)) if !is_time(of) => ErrorClass::BadText,
+        _ if why.ends_with(DIVISION_BY_ZERO) => ErrorClass::DivisionByZero,
+        _ if why.contains(cast::NUMBER_MISFIT) || why.contains(arithmetic::OVERFLOW) => ErrorClass::OutOfRange,
+        _ => ErrorClass::BadValue,
+    }
+}
 
 pub(crate) fn bad(why: impl std::fmt::Display) -> BadRecord {
     BadRecord(why.to_string())

@@ -6,8 +6,9 @@ use crate::expression::coercions::text_literal;
 use crate::expression::{Expression, Operator};
 use crate::functions::SqlFunction;
 use crate::syntax::named_call;
-use crate::syntax::tree::{Arithmetic, Identifier, Term, TermForm};
+use crate::syntax::tree::{Arithmetic, Identifier, SortOrder, Term, TermForm};
 use crate::types::SqlType;
+use crate::types::postgres::PgType;
 use ottla_connector::Value;
 
 const ROUNDED_DIGITS_MAX: u32 = 500;
@@ -27,6 +28,8 @@ enum CallRule {
     /// The usual result is cast.
     Typed(&'static str, &'static SqlType),
     Mean,
+    /// An aggregate whose result shows the order of its values.
+    Collecting,
     Concat,
     Pattern,
     Series,
@@ -39,35 +42,38 @@ enum CallRule {
     Schemas,
     /// The name of a type. No type has a modifier here.
     TypeName,
+    /// The number of a type, or null.
+    TypeNumber,
 }
 
 use CallRule::{As, Float, Rounding, Same, Text, Through, Typed};
 
 const VERSION: &str = concat!("PostgreSQL 9.4.0 (Ottla ", env!("CARGO_PKG_VERSION"), ")");
 
+const EXTENSION_TYPES: [&str; 6] = ["hstore", "citext", "ltree", "vector", "geometry", "geography"];
+
 /// Names with spaces between them, each list with its rule. The parser writes some of them for operators.
-const FUNCTIONS: [(&str, CallRule); 42] = [
-    (
-        "count sum min max bool_and bool_or every string_agg array_agg percentile_cont percentile_disc mode grouping corr",
-        Same,
-    ),
+const FUNCTIONS: [(&str, CallRule); 48] = [
+    ("count sum min max bool_and bool_or every percentile_cont percentile_disc mode grouping corr", Same),
     (
         "stddev stddev_samp stddev_pop variance var_samp var_pop row_number rank dense_rank ntile lag lead first_value last_value",
         Same,
     ),
     ("abs mod pi sin cos tan atan atan2 degrees radians random coalesce nullif greatest least", Same),
-    ("length char_length character_length octet_length btrim ltrim rtrim left right lpad rpad repeat reverse", Same),
+    ("length char_length character_length octet_length btrim ltrim rtrim left right repeat reverse", Same),
     ("split_part strpos starts_with ascii md5 quote_ident posix_zone", Same),
     ("now date_trunc date_bin date make_date age to_char to_date to_timestamp", Same),
-    (
-        "array_length cardinality array_position array_to_string array_cat string_to_array unnest equals_any series",
-        Same,
-    ),
+    ("array_length cardinality array_position array_cat unnest equals_any series", Same),
     (
         "jsonb_array_length jsonb_array_elements jsonb_array_elements_text jsonb_each jsonb_each_text jsonb_object_keys",
         Same,
     ),
     ("replace", As("REPLACE_PART")),
+    ("lpad", As("PAD_START")),
+    ("rpad", As("PAD_END")),
+    ("string_to_array", As("SPLIT_TEXT")),
+    ("array_to_string", As("JOIN_TEXTS")),
+    ("string_agg array_agg", CallRule::Collecting),
     ("trim", As("BTRIM")),
     ("lower lcase", As("LOWER_ASCII")),
     ("upper", As("UPPER_ASCII")),
@@ -97,13 +103,14 @@ const FUNCTIONS: [(&str, CallRule); 42] = [
         CallRule::Variable,
     ),
     ("format_type", CallRule::TypeName),
+    ("to_regtype", CallRule::TypeNumber),
     ("version", Text(Some(VERSION))),
     ("pg_get_userbyid", Text(Some("ottla"))),
     ("pg_encoding_to_char", Text(Some("UTF8"))),
     ("pg_get_expr pg_get_constraintdef obj_description col_description shobj_description", Text(None)),
     ("pg_table_is_visible pg_type_is_visible", CallRule::True),
     ("current_schemas", CallRule::Schemas),
-    ("to_jsonb", As("TO_JSON")),
+    ("to_jsonb", As("PG_JSON")),
 ];
 
 impl Binder<'_> {
@@ -113,7 +120,8 @@ impl Binder<'_> {
             FUNCTIONS.iter().find(|(names, _)| names.split(' ').any(|own| own.eq_ignore_ascii_case(&name.typed)));
         let unknown = || name.span.error(format!("the function {name} is not supported in the dialect postgresql"));
         let (_, rule) = known.ok_or_else(|| unknown().of_class(ErrorClass::UnknownFunction))?;
-        if matches!(term.form, TermForm::Aggregate(..)) && !matches!(rule, Same | CallRule::Mean) {
+        if matches!(term.form, TermForm::Aggregate(..)) && !matches!(rule, Same | CallRule::Mean | CallRule::Collecting)
+        {
             return Err(span.error(format!("{name} is no aggregate, so it has no DISTINCT, ORDER BY or FILTER")));
         }
         let text = |text: &str| constant(Value::String(text.to_owned()), span);
@@ -131,6 +139,8 @@ impl Binder<'_> {
                 self.call(&spelled(own, span), &[named_call(inner, first), second.clone()], span)
             }
             (CallRule::Mean, _) => self.mean(term),
+            (CallRule::Collecting, _) => self.collected(name, term),
+            (CallRule::TypeNumber, [name]) => self.type_number(name, span),
             (CallRule::Concat, _) => self.concat(name, term),
             (CallRule::Pattern, [_, _, ..]) => self.pattern_call(name, term),
             (CallRule::Series, _) => {
@@ -201,6 +211,34 @@ impl Binder<'_> {
         self.postgres_arithmetic(Arithmetic::Divide, quotient)
     }
 
+    /// PostgreSQL sorts the values to find the distinct ones.
+    fn collected(&mut self, name: &Identifier, term: &Term) -> Checked<Expression> {
+        let mut sorted = term.clone();
+        if let (TermForm::Aggregate(_, clauses), Some(value)) = (&mut sorted.form, term.operands.first())
+            && clauses.is_distinct
+            && clauses.order.is_empty()
+        {
+            clauses.order.push(SortOrder { is_descending: false, has_nulls_first: false });
+            sorted.operands.insert(term.operands.len() - usize::from(clauses.has_filter), value.clone());
+        }
+        self.usual_call(&name.typed, &sorted)
+    }
+
+    /// Drivers ask for the types of extensions, of which none exists. PostgreSQL itself has more types than `pg_type` has here.
+    fn type_number(&mut self, name: &Term, span: Span) -> Checked<Expression> {
+        let name = self.bind(name)?;
+        let number = match text_literal(&name) {
+            Some(text) if let Some(of) = PgType::all().find(|of| of.name() == text || of.shown() == text) => {
+                Value::Int64(of.oid().into())
+            }
+            Some(text) if EXTENSION_TYPES.contains(&text) => Value::Null,
+            // A statement is described before its parameters have values.
+            None if name.find(&|it| it.column().is_some() || text_literal(it).is_some()).is_none() => Value::Null,
+            _ => return Err(name.span.unsupported("to_regtype with this name")),
+        };
+        self.built_in("AS_VALUE", vec![Expression::leaf(Operator::Constant(number), SqlType::BigInt, span)], span)
+    }
+
     fn float_call(&mut self, function: &str, term: &Term) -> Checked<Expression> {
         let arguments = self.arguments(SqlFunction::built_in(function), &term.operands)?;
         let is_exact = |it: &Expression| matches!(it.of, SqlType::Decimal { .. }) || it.of.has_any_scale();
@@ -251,15 +289,31 @@ impl Binder<'_> {
         let function = SqlFunction::built_in(&name.typed.to_ascii_uppercase());
         let mut arguments = self.arguments(function, &term.operands)?;
         if function.name == "REGEXP_REPLACE" {
-            // PostgreSQL takes the longest of several alternatives, and Java the first.
-            if text_literal(&arguments[1]).is_none_or(|pattern| pattern.contains('|')) {
-                return Err(arguments[1].span.unsupported("regexp_replace with a pattern that has | or is no literal"));
+            if text_literal(&arguments[1]).is_none_or(may_match_other_part) {
+                let feature = "regexp_replace with a pattern that is no literal, has |, or has a repeated group or a lazy quantifier beside another quantifier";
+                return Err(arguments[1].span.unsupported(feature));
             }
             arguments.extend((arguments.len() == 3).then(|| constant(Value::String(String::new()), term.span)));
         }
-        arguments[1] = self.built_in("POSIX_PATTERN", vec![arguments[1].clone()], arguments[1].span)?;
+        let mut pattern = vec![arguments[1].clone()];
+        // The usual flag `i` would also ignore the case of letters outside of ASCII.
+        if let Some(flags) = arguments.get_mut(if function.name == "REGEXP_REPLACE" { 3 } else { 2 }) {
+            let letters = text_literal(flags).ok_or_else(|| flags.span.unsupported("a flag that is no literal"))?;
+            let others = constant(Value::String(letters.replace('i', "")), flags.span);
+            pattern.push(std::mem::replace(flags, others));
+        }
+        arguments[1] = self.built_in("POSIX_PATTERN", pattern, arguments[1].span)?;
         self.applied(function, arguments, term.span)
     }
+}
+
+/// PostgreSQL takes the longest match, and Java the first. Both are the same if only single characters are repeated greedily,
+/// or if a pattern has only one quantifier.
+fn may_match_other_part(pattern: &str) -> bool {
+    let count = |parts: [&str; 4]| parts.iter().map(|part| pattern.matches(part).count()).sum::<usize>();
+    let lazy = count(["*?", "+?", "??", "}?"]);
+    let has_several = count(["*", "+", "?", "{"]) > lazy + 1;
+    pattern.contains('|') || has_several && lazy + count([")*", ")+", ")?", "){"]) > 0
 }
 
 fn spelled(function: &str, span: Span) -> Identifier {

@@ -1,13 +1,13 @@
 //! PostgreSQL's casts. `CAST` and `::` are the same there.
 
-use crate::error::{Checked, ErrorClass, Span};
+use crate::error::{Checked, Span};
 use crate::expression::binder::{self, Binder, constant};
-use crate::expression::coercions::{as_timestamp, text_literal};
+use crate::expression::coercions::{as_timestamp, misfit_class, text_literal};
 use crate::expression::spellings::interval;
 use crate::expression::{Expression, Operator};
 use crate::syntax::read_interval;
 use crate::syntax::tree::{Term, TypeSyntax};
-use crate::types::postgres::{PgType, array_items, bytea_of, without_zone};
+use crate::types::postgres::{PgType, array_items, bytea_of, rounded_time, without_zone};
 use crate::types::{SqlType, parse_as};
 use ottla_connector::Value;
 
@@ -70,7 +70,8 @@ fn literal_as(text: &str, to: &SqlType) -> Option<Value> {
         SqlType::Boolean if ["1", "on"].contains(&text) => Some(Value::Boolean(true)),
         SqlType::Boolean if ["0", "off"].contains(&text) => Some(Value::Boolean(false)),
         SqlType::Date => parse_as(text.trim().split([' ', 'T']).next()?, to).ok(),
-        SqlType::LocalTimestamp | SqlType::MicroTime => parse_as(without_zone(text), to).ok(),
+        SqlType::LocalTimestamp | SqlType::MicroTime => parse_as(&rounded_time(without_zone(text)), to).ok(),
+        SqlType::Instant => parse_as(&rounded_time(text), to).ok(),
         _ => parse_as(text, to).ok(),
     }
 }
@@ -129,8 +130,9 @@ impl Binder<'_> {
                 return Ok(interval(literal, span));
             }
             (Some(text), ..) if !is_json => {
-                let wrong =
-                    || span.error(format!("the text is no {}", PgType::of(to).shown())).of_class(ErrorClass::BadValue);
+                let wrong = || {
+                    span.error(format!("the text is no {}", PgType::of(to).shown())).of_class(misfit_class(text, to))
+                };
                 return Ok(Expression::leaf(
                     Operator::Constant(literal_as(text, to).ok_or_else(wrong)?),
                     to.clone(),
@@ -158,8 +160,9 @@ impl Binder<'_> {
                 through("WITHOUT_ZONE", operand)?.cast_to(&SqlType::LocalTimestamp)
             }
             (_, from, SqlType::LocalTimestamp | SqlType::MicroTime) if from.is_text() => {
-                through("WITHOUT_ZONE", operand)?
+                through("ROUND_MICROS", through("WITHOUT_ZONE", operand)?)?
             }
+            (_, from, SqlType::Instant) if from.is_text() => through("ROUND_MICROS", operand)?,
             _ => operand,
         };
         binder::cast(&converted, to.clone()).map(|to| converted.cast_to(&to))

@@ -7,6 +7,7 @@ use crate::expression::{Expression, Operator};
 use crate::syntax::parameter_number;
 use crate::syntax::tree::{Arithmetic, Dialect, Term, TermForm};
 use crate::types::SqlType;
+use crate::types::time::DAY_MS;
 use ottla_connector::Value;
 
 impl Binder<'_> {
@@ -35,6 +36,10 @@ impl Binder<'_> {
             }
             (TermForm::Column(name), _) if !name.is_quoted && name.typed == "current_time" => {
                 return Err(term.span.unsupported("a time with a zone"));
+            }
+            // An interval has one length here, so it could not show both parts.
+            (TermForm::Interval(it), _) if it.days.signum() * (it.ms - it.days * DAY_MS).signum() < 0 => {
+                return Err(term.span.unsupported("an interval whose days and time have different signs"));
             }
             (TermForm::Map | TermForm::Struct(_), _) => {
                 return Err(term.span.unsupported("In the dialect postgresql, a MAP or STRUCT"));

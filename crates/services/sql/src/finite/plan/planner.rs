@@ -173,7 +173,7 @@ impl<'a> FinitePlanner<'a> {
         }
         let mut relation = self.definer.relation(name).map_err(|error| error.or_at(name.span))?;
         if self.dialect.get() == Dialect::Postgres {
-            relation = relation.with_numeric(|of| *of == SqlType::Double);
+            relation = relation.with_postgres_types(|of| *of == SqlType::Double);
         }
         let relation = (self.adapt)(relation);
         self.relations.borrow_mut().insert(key, relation.clone());

@@ -3,15 +3,15 @@
 use crate::bare::{ColumnTimes, FetchedRecord, RecordDoubts, ResultSink};
 use crate::budget::QueryBudget;
 use crate::catalog::Relation;
-use crate::error::{ErrorClass, Span, SqlError};
+use crate::error::{Span, SqlError};
 use crate::expression::{EvaluationRules, Expression, may_meet, meets};
 use crate::finite::operators::{RecordBounds, RowOperator, RowStep};
 use crate::formats::CodecError;
 use crate::plan::OutputColumn;
 use crate::settings::TOLERANCE;
-use crate::syntax::tree::{Select, SourceRows};
+use crate::syntax::tree::{Dialect, Select, SourceRows};
 use crate::topology::Surroundings;
-use crate::types::{Computed, DIVISION_BY_ZERO, bad, row_bytes};
+use crate::types::{Computed, bad, failure_class, row_bytes};
 use ottla_connector::Value;
 use ottla_connector::data::BadRecord;
 use std::cell::{Cell, RefCell};
@@ -80,6 +80,7 @@ pub(super) struct RowExecutor<'a> {
     pub(super) budget: &'a Arc<QueryBudget>,
     /// `errors.tolerance=all`.
     pub(super) skips: bool,
+    pub(super) dialect: Dialect,
     pub(super) out: RefCell<&'a mut dyn ResultSink>,
     /// Whether the sink has got the columns.
     pub(super) has_begun: Cell<bool>,
@@ -310,10 +311,11 @@ impl RowExecutor<'_> {
         self.next_row()?;
         let sentence = || format!("{} fails: {why}", origin());
         if !self.skips {
-            let class =
-                if why.0.ends_with(DIVISION_BY_ZERO) { ErrorClass::DivisionByZero } else { ErrorClass::BadValue };
-            let message = format!("{}. To skip such records: SET '{}'='all'", sentence(), TOLERANCE.name);
-            return Err(SqlError::new(message).of_class(class).into());
+            let message = match self.dialect {
+                Dialect::Ottla => format!("{}. To skip such records: SET '{}'='all'", sentence(), TOLERANCE.name),
+                Dialect::Postgres => sentence(),
+            };
+            return Err(SqlError::new(message).of_class(failure_class(&why)).into());
         }
         let mut left_out = self.left_out.borrow_mut();
         left_out.skipped += 1;

@@ -34,6 +34,7 @@ impl FiniteRun<'_> {
                 surroundings: &self.surroundings,
                 budget: &self.budget,
                 skips: self.skips,
+                dialect: select.dialect,
                 out: RefCell::new(&mut out),
                 has_begun: Cell::new(false),
                 left_out: RefCell::new(LeftOut { doubts, ..LeftOut::default() }),

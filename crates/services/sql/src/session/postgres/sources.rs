@@ -18,7 +18,7 @@ pub(in crate::session) struct PostgresSources<'a> {
 impl QuerySources for PostgresSources<'_> {
     /// A client gets the types before the first row, so no later record may widen an integer.
     fn relation(&self, name: &Identifier) -> Checked<Relation> {
-        Ok(self.definer.relation(name)?.with_numeric(SqlType::is_number))
+        Ok(self.definer.relation(name)?.with_postgres_types(SqlType::is_number))
     }
 
     fn types(&self) -> NamedTypes {

@@ -125,10 +125,10 @@ impl PostgresSources<'_> {
                     .into_iter()
                     .map(|it| vec![text(it.shown), text(if it.is_view { "VIEW" } else { "BASE TABLE" }), database()]),
             ),
-            "pg_attribute" => self.column_rows(select, |relation, name, at, of| {
+            "pg_attribute" => self.column_rows(table, select, |relation, name, at, of| {
                 vec![Value::Int64(relation.oid), name, at, number(of.oid()), Value::Int64(of.length().into())]
             })?,
-            "information_schema.columns" => self.column_rows(select, |relation, name, at, of| {
+            "information_schema.columns" => self.column_rows(table, select, |relation, name, at, of| {
                 let shown = if of.is_array { "ARRAY".to_owned() } else { of.shown() };
                 vec![text(&relation.shown), name, at, text(shown), text(of.name()), database()]
             })?,
@@ -157,6 +157,7 @@ impl PostgresSources<'_> {
     /// `row` gets a relation, and the name, the position and the type of one of its columns.
     fn column_rows(
         &self,
+        table: &str,
         select: &Select,
         row: impl Fn(&ListedRelation, Value, Value, PgType) -> Vec<Value>,
     ) -> Checked<Vec<Vec<Value>>> {
@@ -168,6 +169,8 @@ impl PostgresSources<'_> {
             );
             return Err(SqlError::new(message).of_class(ErrorClass::Unsupported));
         }
+        // `pg_attribute` hides no column in PostgreSQL, so the description of one relation must not seem empty.
+        let is_list = table != "pg_attribute" || relations.len() > 1;
         let mut rows = Vec::new();
         for listed in &relations {
             let relation = match self.relation(&Identifier {
@@ -176,7 +179,7 @@ impl PostgresSources<'_> {
                 span: Span::default(),
             }) {
                 // As in PostgreSQL, a list has only the columns that the user may read.
-                Err(error) if error.is_of(ErrorClass::Denied) && relations.len() > 1 => continue,
+                Err(error) if error.is_of(ErrorClass::Denied) && is_list => continue,
                 relation => relation?,
             };
             for ((name, of), at) in starred_columns(relation)?.into_iter().zip(1..) {

@@ -7,4 +7,4 @@ mod text;
 
 pub(crate) use literals::{array_items, bytea_of, without_zone};
 pub use table::PgType;
-pub(crate) use text::{jsonb_text, text_of};
+pub(crate) use text::{jsonb_of, jsonb_text, rounded_time, text_of};

@@ -1,7 +1,7 @@
 //! Values as PostgreSQL writes them, with `DateStyle=ISO` and in UTC.
 
 use super::table::{PgKind, PgType};
-use crate::types::{SqlType, time};
+use crate::types::{SqlType, parse_as, time};
 use data_encoding::HEXLOWER;
 use ottla_connector::Value;
 use ottla_connector::data::json::split::{items, members};
@@ -33,6 +33,42 @@ pub(crate) fn text_of<'a>(value: &'a Value, of: &SqlType, pg: PgType) -> Cow<'a,
         (.., PgKind::Interval) => interval_text(time::interval_parts(value)),
         _ => of.text(value),
     })
+}
+
+/// Returns a value as `to_jsonb` converts it.
+pub(crate) fn jsonb_of(value: &Value, of: &SqlType) -> String {
+    let pg = PgType::of(of);
+    let text = || text_of(value, of, pg).into_owned();
+    let quoted = |text: String| serde_json::Value::from(text).to_string();
+    match (value, of, pg.row.kind) {
+        (Value::Null, ..) => "null".to_owned(),
+        (Value::Array(all), SqlType::Array(of), _) => {
+            format!("[{}]", Vec::from_iter(all.iter().map(|item| jsonb_of(item, of))).join(", "))
+        }
+        (Value::Boolean(flag), ..) => flag.to_string(),
+        (Value::Float64(number), ..) if number.is_finite() => number.to_string(),
+        (.., PgKind::Jsonb | PgKind::Int4 | PgKind::Int8 | PgKind::Numeric) => text(),
+        (.., PgKind::Timestamp) => quoted(text().replace(' ', "T")),
+        (.., PgKind::Timestamptz) => quoted(text().replace(' ', "T") + ":00"),
+        _ => quoted(text()),
+    }
+}
+
+/// Returns a text that has the nearest microsecond of a time once its further digits are cut off.
+pub(crate) fn rounded_time(text: &str) -> Cow<'_, str> {
+    let behind = text.split_once('.').map_or("", |(_, behind)| behind);
+    let digits = behind.split(|letter: char| !letter.is_ascii_digit()).next().unwrap_or_default();
+    // PostgreSQL rounds the fraction as a double.
+    let rounds_up = || {
+        let exact = format!("0.{digits}").parse::<f64>().ok()?;
+        Some((exact * 1e6).round_ties_even() > digits[..6].parse::<f64>().ok()?)
+    };
+    if digits.len() <= 6 || rounds_up() != Some(true) {
+        return text.into();
+    }
+    let next = |of: SqlType| Some(time::micros(&parse_as(text, &of).ok()?)? + 1);
+    let rounded = next(SqlType::Instant).map(timestamp_text).or_else(|| next(SqlType::MicroTime).map(clock_text));
+    rounded.map_or(text.into(), Cow::Owned)
 }
 
 fn array_item(value: &Value, of: &SqlType, pg: PgType) -> String {
@@ -97,7 +133,7 @@ fn interval_text((months, micros): (i64, i128)) -> String {
     parts.join(" ")
 }
 
-/// Returns JSON as `jsonb` shows it: with spaces, and with the shorter names first.
+/// Returns JSON as `jsonb` shows it: with spaces, without needless escapes, and with the shorter names first.
 pub(crate) fn jsonb_text(json: &str) -> String {
     normalized(json.trim(), 0)
 }
@@ -115,6 +151,11 @@ fn normalized(json: &str, depth: usize) -> String {
     match items(json).filter(|_| depth < JSON_DEPTH_MAX) {
         Some(all) => {
             format!("[{}]", Vec::from_iter(all.into_iter().map(|item| normalized(item, depth + 1))).join(", "))
+        }
+        None if json.contains('\\')
+            && let Ok(text) = serde_json::from_str::<String>(json) =>
+        {
+            serde_json::Value::from(text).to_string()
         }
         None => json.to_owned(),
     }
