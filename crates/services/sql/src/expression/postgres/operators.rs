@@ -38,7 +38,9 @@ impl Binder<'_> {
                 return Err(term.span.unsupported("a time with a zone"));
             }
             // An interval has one length here, so it could not show both parts.
-            (TermForm::Interval(it), _) if it.days.signum() * (it.ms - it.days * DAY_MS).signum() < 0 => {
+            (TermForm::Interval(it), _)
+                if it.days.signum() * it.ms.saturating_sub(it.days.saturating_mul(DAY_MS)).signum() < 0 =>
+            {
                 return Err(term.span.unsupported("an interval whose days and time have different signs"));
             }
             (TermForm::Map | TermForm::Struct(_), _) => {

@@ -151,7 +151,14 @@ impl SqlParser<'_> {
         match (self.choice(&spelled), self.peek(0)) {
             (Some(name), _) => Ok(name.to_owned()),
             (None, TokenKind::Text(_)) => self.text(),
-            (None, _) => Ok(self.topic_like()?.typed.to_ascii_lowercase()),
+            // A part of the name may be a reserved word, as in `select.stale.rows`.
+            (None, _) => {
+                let mut parts = vec![self.identifier()?.typed];
+                while self.takes(".") {
+                    parts.push(self.identifier()?.typed);
+                }
+                Ok(parts.join(".").to_ascii_lowercase())
+            }
         }
     }
 
