@@ -2,7 +2,7 @@
 
 use super::prepared::{Portal, PreparedStatement, types_of};
 use super::replies::{BAD_LOGIN, CANCELLED, PgError, Signal, TOO_LARGE, UNSUPPORTED, first_rows};
-use super::requests::{Binding, CancelKey, ClientMessage, Formats, Target};
+use super::requests::{Binding, CancelKey, ClientMessage, Formats, PreparedKind};
 use super::running::{NOT_FETCHED, PgPiece, StatementJob};
 use super::socket::{Hangup, PgSocket};
 use super::startup::{Entrance, PgLogin, Visitor};
@@ -20,7 +20,7 @@ const PREPARED_BYTES_MAX: usize = 4 << 20;
 /// A suspended portal may hold a thread.
 const PORTALS_MAX: usize = 4;
 
-pub(super) struct Connection {
+pub(super) struct PgConnection {
     entrance: Arc<Entrance>,
     socket: PgSocket,
     login: PgLogin,
@@ -32,32 +32,32 @@ pub(super) struct Connection {
 }
 
 /// Why a message has not been carried out.
-enum Failure {
+enum RequestFailure {
     Statement(PgError),
     Connection(Hangup),
 }
 
-impl From<PgError> for Failure {
-    fn from(error: PgError) -> Failure {
-        Failure::Statement(error)
+impl From<PgError> for RequestFailure {
+    fn from(error: PgError) -> RequestFailure {
+        RequestFailure::Statement(error)
     }
 }
 
-impl From<std::io::Error> for Failure {
-    fn from(error: std::io::Error) -> Failure {
-        Failure::Connection(error.into())
+impl From<std::io::Error> for RequestFailure {
+    fn from(error: std::io::Error) -> RequestFailure {
+        RequestFailure::Connection(error.into())
     }
 }
 
-impl Connection {
-    pub(super) fn new(entrance: Arc<Entrance>, Visitor { socket, login, state }: Visitor) -> Connection {
+impl PgConnection {
+    pub(super) fn new(entrance: Arc<Entrance>, Visitor { socket, login, state }: Visitor) -> PgConnection {
         let mut key = CancelKey::default();
         socket.host.chance.fill("postgresql cancel key", &mut key);
         // Clients take the first half for a positive process id.
         key[0] &= 0x7f;
         let cancelled = Arc::<Notify>::default();
         entrance.cancellers.lock().insert(key, cancelled.clone());
-        Connection {
+        PgConnection {
             entrance,
             socket,
             login,
@@ -94,8 +94,8 @@ impl Connection {
             let is_last = matches!(message, ClientMessage::Sync | ClientMessage::Query(_));
             is_skipping = match self.handle(message).await {
                 Ok(()) => false,
-                Err(Failure::Connection(why)) => return Err(why),
-                Err(Failure::Statement(error)) => {
+                Err(RequestFailure::Connection(why)) => return Err(why),
+                Err(RequestFailure::Statement(error)) => {
                     self.state.note_error();
                     self.socket.replies.error(&error);
                     self.socket.flush().await?;
@@ -114,13 +114,13 @@ impl Connection {
         self.socket.flush().await
     }
 
-    async fn handle(&mut self, message: ClientMessage<'_>) -> Result<(), Failure> {
+    async fn handle(&mut self, message: ClientMessage<'_>) -> Result<(), RequestFailure> {
         match message {
             ClientMessage::Query(script) => self.query(script.into()).await?,
             ClientMessage::Parse { name, text, oids } => self.parse(name, text, &oids)?,
             ClientMessage::Bind(binding) => self.bind(&binding).await?,
-            ClientMessage::Describe(Target::Statement, name) => self.describe_statement(name).await?,
-            ClientMessage::Describe(Target::Portal, name) => {
+            ClientMessage::Describe(PreparedKind::Statement, name) => self.describe_statement(name).await?,
+            ClientMessage::Describe(PreparedKind::Portal, name) => {
                 let mut portal = self.take_portal(name)?;
                 self.begin(&mut portal).await?;
                 self.describe_columns(portal.rest.columns.as_deref(), &portal.formats);
@@ -133,7 +133,7 @@ impl Connection {
                 }
             }
             ClientMessage::Close(target, name) => {
-                if target == Target::Portal {
+                if target == PreparedKind::Portal {
                     drop(self.portals.remove(name))
                 } else {
                     drop(self.statements.remove(name))
@@ -143,14 +143,14 @@ impl Connection {
             ClientMessage::Flush => self.socket.flush().await?,
             ClientMessage::Sync => {}
             ClientMessage::Password(_) => {
-                return Err(Failure::Connection(PgError::protocol("the login is over").into()));
+                return Err(RequestFailure::Connection(PgError::protocol("the login is over").into()));
             }
-            ClientMessage::Terminate => return Err(Failure::Connection(Hangup::Silent)),
+            ClientMessage::Terminate => return Err(RequestFailure::Connection(Hangup::Silent)),
         }
         Ok(())
     }
 
-    async fn query(&mut self, script: Arc<str>) -> Result<(), Failure> {
+    async fn query(&mut self, script: Arc<str>) -> Result<(), RequestFailure> {
         let parts = split_postgres(&script).map_err(|error| PgError::of_sql(&error, &script, 0))?;
         if parts.is_empty() {
             self.socket.replies.signal(Signal::EmptyQuery);
@@ -185,7 +185,7 @@ impl Connection {
         Ok(())
     }
 
-    async fn bind(&mut self, binding: &Binding<'_>) -> Result<(), Failure> {
+    async fn bind(&mut self, binding: &Binding<'_>) -> Result<(), RequestFailure> {
         if self.prepared(binding.statement)?.types.contains(&None) {
             self.infer(binding.statement).await?;
         }
@@ -215,7 +215,7 @@ impl Connection {
         self.portals.remove(name).ok_or_else(|| PgError::new("34000", format!("there is no portal {name:.100}")))
     }
 
-    async fn describe_statement(&mut self, name: &str) -> Result<(), Failure> {
+    async fn describe_statement(&mut self, name: &str) -> Result<(), RequestFailure> {
         let columns = self.infer(name).await?;
         let statement = self.prepared(name)?;
         statement.described = columns.as_deref().map(types_of);
@@ -233,7 +233,7 @@ impl Connection {
     }
 
     /// Gives each parameter of a statement a type, and returns its columns.
-    async fn infer(&mut self, name: &str) -> Result<Option<Vec<ResultColumn>>, Failure> {
+    async fn infer(&mut self, name: &str) -> Result<Option<Vec<ResultColumn>>, RequestFailure> {
         let statement = self.prepared(name)?.clone();
         let Some(job) = self.job(&statement, Vec::new(), Formats::default()).await? else {
             return Ok(statement.own_columns());
@@ -256,11 +256,11 @@ impl Connection {
         statement: &PreparedStatement,
         parameters: Vec<PgParameter>,
         formats: Formats,
-    ) -> Result<Option<StatementJob>, Failure> {
+    ) -> Result<Option<StatementJob>, RequestFailure> {
         let Some(part) = &statement.part else { return Ok(None) };
         self.state.admit(part.command.as_ref())?;
         if !self.entrance.service.logins.holds(&self.login.user).await {
-            return Err(Failure::Connection(PgError::new(BAD_LOGIN, "the login no longer holds").into()));
+            return Err(RequestFailure::Connection(PgError::new(BAD_LOGIN, "the login no longer holds").into()));
         }
         Ok(part.command.is_none().then(|| StatementJob {
             script: statement.script.clone(),
@@ -272,7 +272,7 @@ impl Connection {
     }
 
     /// Runs a portal until its columns are known.
-    async fn begin(&mut self, portal: &mut Portal) -> Result<(), Failure> {
+    async fn begin(&mut self, portal: &mut Portal) -> Result<(), RequestFailure> {
         if portal.pieces.is_some() {
             return Ok(self.state.admit(None)?);
         }
@@ -297,20 +297,20 @@ impl Connection {
         }
     }
 
-    async fn receive(&mut self, portal: &mut Portal) -> Result<(), Failure> {
+    async fn receive(&mut self, portal: &mut Portal) -> Result<(), RequestFailure> {
         let pieces = portal.pieces.as_mut().expect("only a portal that runs waits for a piece");
         let piece = tokio::select! {
             biased;
             piece = pieces.recv() => piece.ok_or_else(|| PgError::new(CANCELLED, NOT_FETCHED))?,
             () = self.cancelled.notified() => return Err(cancelled().into()),
-            () = self.socket.closed() => return Err(Failure::Connection(Hangup::Silent)),
+            () = self.socket.closed() => return Err(RequestFailure::Connection(Hangup::Silent)),
         };
         portal.rest = PgPiece { columns: portal.rest.columns.take().or(piece.columns), ..piece };
         Ok(())
     }
 
     /// Sends at most so many rows, and returns whether the portal has ended.
-    async fn execute(&mut self, portal: &mut Portal, rows_max: u64) -> Result<bool, Failure> {
+    async fn execute(&mut self, portal: &mut Portal, rows_max: u64) -> Result<bool, RequestFailure> {
         let cancel = self.cancelled.clone();
         let mut cancel = pin!(cancel.notified());
         self.begin(portal).await?;
@@ -361,7 +361,7 @@ impl Connection {
     }
 }
 
-impl Drop for Connection {
+impl Drop for PgConnection {
     fn drop(&mut self) {
         self.entrance.cancellers.lock().remove(&self.key);
     }

@@ -1,6 +1,6 @@
 //! Opens the port, and bounds its connections.
 
-use super::connection::Connection;
+use super::connection::PgConnection;
 use super::startup::{Entrance, greet};
 use crate::settings::{POSTGRES_LISTENER, RestConfig};
 use crate::state::{Service, WorkerPresence};
@@ -143,6 +143,6 @@ async fn accept(entrance: Arc<Entrance>, mut socket: Box<dyn Listener>) {
 async fn serve(entrance: Arc<Entrance>, stream: Box<dyn Stream>, room: usize) {
     if let Some(Some(visitor)) = entrance.service.host.within(LOGIN_MAX, Box::pin(greet(&entrance, stream, room))).await
     {
-        Box::pin(Connection::new(entrance.clone(), visitor).serve()).await;
+        Box::pin(PgConnection::new(entrance.clone(), visitor).serve()).await;
     }
 }

@@ -21,7 +21,7 @@ pub(super) type CancelKey = [u8; 8];
 
 /// Whether `Describe` or `Close` means a prepared statement or a portal.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Target {
+pub(super) enum PreparedKind {
     Statement,
     Portal,
 }
@@ -34,13 +34,13 @@ pub(super) enum ClientMessage<'a> {
         oids: Vec<u32>,
     },
     Bind(Binding<'a>),
-    Describe(Target, &'a str),
+    Describe(PreparedKind, &'a str),
     /// With 0 rows, it returns all.
     Execute {
         portal: &'a str,
         rows_max: u32,
     },
-    Close(Target, &'a str),
+    Close(PreparedKind, &'a str),
     Password(&'a str),
     Flush,
     Sync,
@@ -59,7 +59,7 @@ pub(super) struct Binding<'a> {
 #[derive(Clone, Default)]
 pub(super) struct Formats(Vec<bool>);
 
-struct Fields<'a>(&'a [u8]);
+struct MessageFields<'a>(&'a [u8]);
 
 impl Formats {
     pub(super) fn is_binary(&self, at: usize) -> bool {
@@ -76,7 +76,7 @@ impl Formats {
 
 impl<'a> Greeting<'a> {
     pub(super) fn decode(body: &'a [u8]) -> Option<Greeting<'a>> {
-        let mut fields = Fields(body);
+        let mut fields = MessageFields(body);
         let greeting = match u32::from_be_bytes(fields.array()?) {
             SSL_REQUEST => Greeting::Tls,
             GSS_REQUEST => Greeting::Gss,
@@ -97,7 +97,7 @@ impl<'a> Greeting<'a> {
 impl<'a> ClientMessage<'a> {
     /// Returns None for an unknown tag, a wrong length, or a text that is not UTF-8.
     pub(super) fn decode(tag: u8, body: &'a [u8]) -> Option<ClientMessage<'a>> {
-        let mut fields = Fields(body);
+        let mut fields = MessageFields(body);
         let message = match tag {
             b'Q' => ClientMessage::Query(fields.text()?),
             b'P' => ClientMessage::Parse {
@@ -109,7 +109,7 @@ impl<'a> ClientMessage<'a> {
                 portal: fields.text()?,
                 statement: fields.text()?,
                 parameter_formats: fields.formats()?,
-                parameters: fields.list(Fields::value)?,
+                parameters: fields.list(MessageFields::value)?,
                 result_formats: fields.formats()?,
             }),
             b'D' => ClientMessage::Describe(fields.target()?, fields.text()?),
@@ -125,7 +125,7 @@ impl<'a> ClientMessage<'a> {
     }
 }
 
-impl<'a> Fields<'a> {
+impl<'a> MessageFields<'a> {
     fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
         self.0.split_off(..N)?.try_into().ok()
     }
@@ -152,10 +152,10 @@ impl<'a> Fields<'a> {
         }
     }
 
-    fn target(&mut self) -> Option<Target> {
+    fn target(&mut self) -> Option<PreparedKind> {
         match &self.array()? {
-            b"S" => Some(Target::Statement),
-            b"P" => Some(Target::Portal),
+            b"S" => Some(PreparedKind::Statement),
+            b"P" => Some(PreparedKind::Portal),
             _ => None,
         }
     }
@@ -165,7 +165,7 @@ impl<'a> Fields<'a> {
 #[doc(hidden)]
 #[must_use]
 pub fn is_postgres_message(bytes: &[u8]) -> bool {
-    let mut fields = Fields(bytes);
+    let mut fields = MessageFields(bytes);
     let typed = fields.array().map(u32::from_be_bytes).and_then(PgType::of_oid);
     let parameter = typed.map(|of| PgParameter::of(of, of.read_binary(fields.0))).unwrap_or_default();
     let context = PgContext { parameters: vec![parameter], variables: default_variables().into() };

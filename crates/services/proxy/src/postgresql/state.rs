@@ -42,11 +42,11 @@ const FREE: [&str; 3] = ["application_name", "client_min_messages", "extra_float
 pub(super) struct SessionState {
     /// With the settings of SQL that were set.
     pub(super) variables: Arc<BTreeMap<String, String>>,
-    transaction: Option<OpenTransaction>,
+    transaction: Option<TransactionBlock>,
 }
 
 #[derive(Default)]
-struct OpenTransaction {
+struct TransactionBlock {
     savepoints: Vec<String>,
     has_failed: bool,
 }
@@ -113,7 +113,7 @@ impl SessionState {
         })
     }
 
-    fn open(&mut self) -> Result<&mut OpenTransaction, PgError> {
+    fn open(&mut self) -> Result<&mut TransactionBlock, PgError> {
         self.transaction.as_mut().ok_or_else(|| PgError::new("25P01", "savepoints exist only in transaction blocks"))
     }
 
@@ -149,7 +149,7 @@ fn unknown_variable(name: &str) -> PgError {
     PgError::new("42704", format!("the variable {name:.100} is not supported"))
 }
 
-impl OpenTransaction {
+impl TransactionBlock {
     fn add(&mut self, name: &str) -> Result<(), PgError> {
         if self.savepoints.len() == SAVEPOINTS_MAX || name.len() > TEXT_BYTES_MAX {
             return Err(PgError::new(
