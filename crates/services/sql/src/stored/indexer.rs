@@ -112,7 +112,7 @@ impl TableIndexer {
         let index = Arc::new(KeyIndex::open(host, &self.directory, self.memory_bytes, topic, keys.window_bytes)?);
         *self.index.lock() = Arc::downgrade(&index);
         let mut form = |key: &[u8], out: &mut Vec<u8>| Ok(keys.append(key, SchemaHeaders::default(), out)?);
-        index.follow(&client, &mut form, stopped.changed()).await
+        index.try_follow(&client, &mut form, stopped.changed()).await
     }
 }
 

@@ -15,6 +15,7 @@ use ottla_client::{At, Batch, Client, Consumer, Event, Partitions, Record, Start
 use ottla_host::{CollectTree, Host};
 use parking_lot::RwLock;
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::ops::Bound;
 use std::path::Path;
 use std::sync::Arc;
@@ -31,11 +32,22 @@ const QUIET_WAIT: Duration = Duration::from_secs(10);
 /// Windows of one key beyond which a scan is the better way.
 const WINDOWS_MAX: usize = 10_000;
 
-/// Appends the bytes by which a key is looked up, from the key without its window. False leaves a record out.
-type KeyForm<'a> = &'a mut dyn FnMut(&[u8], &mut Vec<u8>) -> Result<bool, KeyIndexError>;
+/// Appends the bytes by which a key is looked up, from the key without its window. None leaves a record out.
+type KeyForm<'a> = &'a mut dyn FnMut(&[u8], &mut Vec<u8>) -> Option<()>;
 
-/// Why the index cannot go on: the topic or the directory cannot be used, or the form of a key is unknown now.
-type KeyIndexError = Box<dyn std::error::Error>;
+/// Like [`KeyForm`], where false leaves a record out. It fails if the form is unknown now, as in an outage of a registry.
+type FallibleKeyForm<'a> = &'a mut dyn FnMut(&[u8], &mut Vec<u8>) -> Result<bool, Box<dyn Error>>;
+
+enum IndexFailure {
+    Index(StreamsError),
+    Form(Box<dyn Error>),
+}
+
+impl<E: Into<StreamsError>> From<E> for IndexFailure {
+    fn from(error: E) -> IndexFailure {
+        IndexFailure::Index(error.into())
+    }
+}
 
 /// The index of one topic.
 pub struct KeyIndex {
@@ -97,12 +109,12 @@ impl KeyBuffers {
         &mut self,
         record: &Record<'r>,
         window_bytes: usize,
-        form: KeyForm<'_>,
-    ) -> Result<Option<&'r [u8]>, KeyIndexError> {
+        form: FallibleKeyForm<'_>,
+    ) -> Result<Option<&'r [u8]>, IndexFailure> {
         let parts = record.key.and_then(|key| key.split_at_checked(key.len().checked_sub(window_bytes)?));
         let Some((own, window)) = parts else { return Ok(None) };
         self.formed.clear();
-        if !form(own, &mut self.formed)? {
+        if !form(own, &mut self.formed).map_err(IndexFailure::Form)? {
             return Ok(None);
         }
         row_key(&self.formed, &mut self.row);
@@ -159,8 +171,31 @@ impl KeyIndex {
     /// Follows the topic until `stop` ends. It blocks its thread while it writes files.
     ///
     /// # Errors
-    /// The topic or the directory cannot be used, or `form` fails. The index tells nothing until the next call.
-    pub async fn follow(&self, client: &Client, form: KeyForm<'_>, stop: impl Future) -> Result<(), KeyIndexError> {
+    /// The topic or the directory cannot be used. The index tells nothing until the next call.
+    pub async fn follow(&self, client: &Client, form: KeyForm<'_>, stop: impl Future) -> Result<(), StreamsError> {
+        match self.run(client, &mut |key, out| Ok(form(key, out).is_some()), stop).await {
+            Err(IndexFailure::Index(error)) => Err(error),
+            Err(IndexFailure::Form(_)) | Ok(()) => Ok(()),
+        }
+    }
+
+    /// Like [`KeyIndex::follow`], with a form that can fail.
+    ///
+    /// # Errors
+    /// As [`KeyIndex::follow`], or `form` fails.
+    pub async fn try_follow(
+        &self,
+        client: &Client,
+        form: FallibleKeyForm<'_>,
+        stop: impl Future,
+    ) -> Result<(), Box<dyn Error>> {
+        self.run(client, form, stop).await.map_err(|failure| match failure {
+            IndexFailure::Index(error) => error.into(),
+            IndexFailure::Form(error) => error,
+        })
+    }
+
+    async fn run(&self, client: &Client, form: FallibleKeyForm<'_>, stop: impl Future) -> Result<(), IndexFailure> {
         let rounds = async {
             loop {
                 self.round(client, form).await?;
@@ -173,10 +208,10 @@ impl KeyIndex {
             failed = rounds => failed,
         };
         *self.checked.write() = CheckedTopic::default();
-        followed.and(self.state.write().map_err(KeyIndexError::from))
+        followed.and(self.state.write().map_err(IndexFailure::from))
     }
 
-    async fn round(&self, client: &Client, form: KeyForm<'_>) -> Result<(), KeyIndexError> {
+    async fn round(&self, client: &Client, form: FallibleKeyForm<'_>) -> Result<(), IndexFailure> {
         let mut reader = self.reader(client, form).await?;
         let fetched = self.budget.share(MemoryPool::Fetched);
         let until = self.host.clock.monotonic() + ROUND;
@@ -192,7 +227,7 @@ impl KeyIndex {
     }
 
     /// Checks the rows against the topic, and returns a reader at their ends.
-    async fn reader(&self, client: &Client, form: KeyForm<'_>) -> Result<Consumer, StreamsError> {
+    async fn reader(&self, client: &Client, form: FallibleKeyForm<'_>) -> Result<Consumer, StreamsError> {
         for (partition, _) in self.checked.read().partitions.iter().filter(|(_, it)| it.bases.rows.failure().is_some())
         {
             self.state.clear(place(*partition))?;
@@ -225,7 +260,7 @@ impl KeyIndex {
         client: &Client,
         at: &TopicPartition,
         log: &Changelog,
-        form: KeyForm<'_>,
+        form: FallibleKeyForm<'_>,
     ) -> Result<Checkpoint, StreamsError> {
         let is_current =
             |known: &Checkpoint| log.start.saturating_sub(known.newest) <= known.offset.saturating_sub(log.start);
@@ -248,7 +283,7 @@ impl KeyIndex {
         Ok(Checkpoint { kind, log: log.identity, reach: None, offset: log.start, newest: log.start, written_ms: 0 })
     }
 
-    fn take(&self, batch: &Batch, form: KeyForm<'_>) -> Result<(), KeyIndexError> {
+    fn take(&self, batch: &Batch, form: FallibleKeyForm<'_>) -> Result<(), IndexFailure> {
         let mut checked = self.checked.write();
         let count = i32::try_from(checked.partitions.len()).unwrap_or(i32::MAX);
         let Some(IndexedPartition { bases, checkpoint }) = checked.partitions.get_mut(&batch.partition()) else {

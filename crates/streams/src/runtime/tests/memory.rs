@@ -47,7 +47,7 @@ fn index_names_the_last_record_of_each_window_and_keeps_a_deletion_in_a_foreign_
         let client = &bench.client;
         std::thread::scope(|threads| {
             threads.spawn(|| {
-                let mut form = |key: &[u8], out: &mut Vec<u8>| Ok(std::io::Write::write_all(out, key).is_ok());
+                let mut form = |key: &[u8], out: &mut Vec<u8>| std::io::Write::write_all(out, key).ok();
                 index.follow(client, &mut form, stopped).wait().unwrap();
             });
             let mut expected = vec![(0, vec![]); 3];
