@@ -64,7 +64,10 @@ impl Decimal {
     /// Returns the number of digits.
     #[doc(hidden)]
     pub fn precision(&self) -> u32 {
-        self.unscaled.magnitude().to_string().len() as u32
+        match u64::try_from(self.unscaled.magnitude()) {
+            Ok(short) => short.checked_ilog10().unwrap_or(0) + 1,
+            Err(_) => self.unscaled.magnitude().to_string().len() as u32,
+        }
     }
 
     /// Returns the number of digits behind the point.
@@ -76,7 +79,7 @@ impl Decimal {
     /// Returns the same number with another scale, or None if that would lose digits.
     #[must_use]
     pub fn with_scale(&self, scale: i32) -> Option<Decimal> {
-        self.truncated(scale).filter(|other| other.truncated(self.scale).as_ref() == Some(self))
+        self.truncated(scale).filter(|other| scale >= self.scale || other.truncated(self.scale).as_ref() == Some(self))
     }
 
     fn truncated(&self, scale: i32) -> Option<Decimal> {
@@ -113,7 +116,8 @@ impl FromStr for Decimal {
 impl fmt::Display for Decimal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.unscaled.sign() == Sign::Minus { "-" } else { "" };
-        let digits = self.unscaled.magnitude().to_string();
+        let magnitude = self.unscaled.magnitude();
+        let digits = u64::try_from(magnitude).map_or_else(|_| magnitude.to_string(), |short| short.to_string());
         let exponent = digits.len() as i64 - 1 - i64::from(self.scale);
         match usize::try_from(self.scale) {
             Ok(0) => write!(f, "{sign}{digits}"),

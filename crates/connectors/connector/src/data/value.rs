@@ -5,6 +5,8 @@ use serde_json::Value as Json;
 
 /// A value of one of Connect's types or logical types.
 #[derive(Clone, PartialEq, Debug, Default)]
+// With a tag of one byte, each move copies the 31 bytes behind it in unaligned pieces, for which the processor has to wait.
+#[repr(u64)]
 pub enum Value {
     /// No value.
     #[default]

@@ -9,6 +9,7 @@ use crate::syntax::read_interval;
 use crate::syntax::tree::{Arithmetic, Comparison};
 use crate::types::{Computed, SqlType, bad, calculate, cast, compare, is_same, negate, time};
 use ottla_connector::Value;
+use smallvec::SmallVec;
 use std::borrow::Cow;
 use std::cell::Cell;
 use std::cmp::Ordering;
@@ -17,6 +18,9 @@ use std::cmp::Ordering;
 /// only loops, so without these limits a short statement could take any time and memory.
 const LAMBDA_CALLS_MAX: usize = 1 << 20;
 const LAMBDA_BYTES_MAX: usize = 256 << 20;
+
+/// So many arguments of a call need no allocation.
+const USUAL_ARGUMENTS_MAX: usize = 4;
 
 /// The rules of a query for its expressions.
 #[derive(Clone, Copy, Default)]
@@ -28,7 +32,6 @@ pub(crate) struct EvaluationRules<'a> {
 }
 
 /// The values that names stand for.
-#[derive(Clone, Copy)]
 struct Bindings<'a> {
     row: &'a [Value],
     /// The parameters of the innermost lambda, and the bindings around that lambda.
@@ -67,16 +70,12 @@ impl Expression {
         }
     }
 
-    /// Returns whether a condition is true, and not false or null. The usual conditions need no value of their own.
+    /// Returns whether a condition is true, and not false or null.
     pub(crate) fn holds(&self, row: &[Value], rules: EvaluationRules<'_>) -> Computed<bool> {
-        match (&self.operator, &self.operands[..]) {
-            (Operator::Comparison(comparison), [left, right])
-                if let Some((left, right)) = left.leaf_value(row).zip(right.leaf_value(row)) =>
-            {
-                Ok(order(left, right).is_some_and(|order| comparison.allows(order)))
-            }
-            (Operator::NullAsFalse, [inner]) if !rules.is_lenient => inner.holds(row, rules),
-            _ => Ok(matches!(self.evaluate_tree(row, rules)?, Value::Boolean(true))),
+        let budget = &Cell::new(LAMBDA_BYTES_MAX);
+        match self.truth(&Bindings { row, parameters: &[], outer: None, budget, rules }) {
+            Err(_) if rules.is_lenient => Ok(false),
+            truth => Ok(truth? == Some(true)),
         }
     }
 
@@ -92,11 +91,11 @@ impl Expression {
 
     fn evaluate_tree(&self, row: &[Value], rules: EvaluationRules<'_>) -> Computed<Value> {
         let budget = &Cell::new(LAMBDA_BYTES_MAX);
-        let bindings = Bindings { row, parameters: &[], outer: None, budget, rules };
+        let bindings = &Bindings { row, parameters: &[], outer: None, budget, rules };
         bindings.tolerated(self.owned(bindings))
     }
 
-    fn owned(&self, bindings: Bindings<'_>) -> Computed<Value> {
+    fn owned(&self, bindings: &Bindings<'_>) -> Computed<Value> {
         let value = self.value(bindings)?;
         if let Cow::Borrowed(copied) = value {
             bindings.charge(copied)?;
@@ -106,12 +105,12 @@ impl Expression {
 
     /// Most operands are leaves. Inlined, their values stay in registers.
     #[inline]
-    fn value<'a>(&'a self, bindings: Bindings<'a>) -> Computed<Cow<'a, Value>> {
+    fn value<'a>(&'a self, bindings: &Bindings<'a>) -> Computed<Cow<'a, Value>> {
         self.leaf_value(bindings.row).map_or_else(|| self.inner_value(bindings), |value| Ok(Cow::Borrowed(value)))
     }
 
     #[inline(never)]
-    fn inner_value<'a>(&'a self, bindings: Bindings<'a>) -> Computed<Cow<'a, Value>> {
+    fn inner_value<'a>(&'a self, bindings: &Bindings<'a>) -> Computed<Cow<'a, Value>> {
         let operand = |at: usize| self.operands[at].value(bindings);
         Ok(match &self.operator {
             Operator::Constant(value) => Cow::Borrowed(value),
@@ -124,10 +123,10 @@ impl Expression {
                 let index = operand(1)?;
                 part(operand(0)?, |collection| item(collection, &index))
             }
-            Operator::Case => self.chosen(0, bindings, |test| *test == Value::Boolean(true))?,
+            Operator::Case => self.chosen(0, bindings, |test| Ok(test.truth(bindings)? == Some(true)))?,
             Operator::CaseOf => {
                 let value = operand(0)?;
-                self.chosen(1, bindings, |other| order(&value, other) == Some(Ordering::Equal))?
+                self.chosen(1, bindings, |other| Ok(order(&value, &*other.value(bindings)?) == Some(Ordering::Equal)))?
             }
             Operator::SortableTime(rules) => {
                 let text = operand(0)?;
@@ -143,7 +142,48 @@ impl Expression {
         })
     }
 
-    fn computed(&self, bindings: Bindings<'_>) -> Computed<Value> {
+    /// Computes a condition without making a value of it or of the conditions within it. None stands for null.
+    fn truth(&self, bindings: &Bindings<'_>) -> Computed<Option<bool>> {
+        let operand = |at: usize| self.operands[at].value(bindings);
+        Ok(match &self.operator {
+            Operator::Comparison(comparison) => {
+                let leaves = self.operands[0].leaf_value(bindings.row).zip(self.operands[1].leaf_value(bindings.row));
+                let order = match leaves {
+                    Some((left, right)) => order(left, right),
+                    None => order(&*operand(0)?, &*operand(1)?),
+                };
+                order.map(|order| comparison.allows(order))
+            }
+            Operator::IsNull => Some(matches!(*operand(0)?, Value::Null)),
+            Operator::IsDistinct => Some(!is_same(&*operand(0)?, &*operand(1)?)),
+            Operator::Between => {
+                let value = operand(0)?;
+                let is_above = order(&value, &*operand(1)?).map(Ordering::is_ge);
+                let is_below =
+                    if is_above == Some(false) { is_above } else { order(&value, &*operand(2)?).map(Ordering::is_le) };
+                if is_below == Some(true) { is_above } else { is_below }
+            }
+            Operator::In | Operator::InSorted => self.is_listed(bindings)?,
+            Operator::NullAsFalse => Some(self.operands[0].truth(bindings)? == Some(true)),
+            Operator::Like(escape) => {
+                let (text, pattern) = (operand(0)?, operand(1)?);
+                let texts = text.as_str().zip(pattern.as_str());
+                texts.map(|(text, pattern)| like::matches(text, pattern, *escape, bindings.rules.budget)).transpose()?
+            }
+            Operator::Not => self.operands[0].truth(bindings)?.map(|flag| !flag),
+            Operator::And => self.decided_by(false, bindings)?,
+            Operator::Or => self.decided_by(true, bindings)?,
+            _ => {
+                if let Value::Boolean(flag) = *self.value(bindings)? {
+                    Some(flag)
+                } else {
+                    None
+                }
+            }
+        })
+    }
+
+    fn computed(&self, bindings: &Bindings<'_>) -> Computed<Value> {
         let operand = |at: usize| self.operands[at].value(bindings);
         let all = || {
             self.operands
@@ -157,43 +197,22 @@ impl Expression {
             Operator::Arithmetic(operator) => calculate(*operator, &*operand(0)?, &*operand(1)?, &self.of)?,
             Operator::IntervalDays => interval_days(&*operand(0)?),
             Operator::TextDifference => text_difference([&*operand(0)?, &*operand(1)?])?,
-            Operator::Comparison(comparison) => {
-                truth(order(&*operand(0)?, &*operand(1)?).map(|order| comparison.allows(order)))
-            }
-            Operator::IsNull => Value::Boolean(*operand(0)? == Value::Null),
-            Operator::IsDistinct => Value::Boolean(!is_same(&*operand(0)?, &*operand(1)?)),
-            Operator::Between => {
-                let value = operand(0)?;
-                let is_above = order(&value, &*operand(1)?).map(Ordering::is_ge);
-                let is_below =
-                    if is_above == Some(false) { is_above } else { order(&value, &*operand(2)?).map(Ordering::is_le) };
-                truth(if is_below == Some(true) { is_above } else { is_below })
-            }
-            Operator::In | Operator::InSorted => truth(self.is_listed(bindings)?),
-            Operator::NullAsFalse => Value::Boolean(*operand(0)? == Value::Boolean(true)),
+            Operator::Comparison(_)
+            | Operator::IsNull
+            | Operator::IsDistinct
+            | Operator::Between
+            | Operator::In
+            | Operator::InSorted
+            | Operator::NullAsFalse
+            | Operator::Like(_)
+            | Operator::Not
+            | Operator::And
+            | Operator::Or => self.truth(bindings)?.map_or(Value::Null, Value::Boolean),
             Operator::Subquery(result) => result.value(all()?)?,
             Operator::Outcome => match &*operand(0)? {
                 Value::Struct(only) => only.first().cloned().unwrap_or_default(),
                 why => return Err(bad(why.as_str().unwrap_or_default())),
             },
-            Operator::Like(escape) => {
-                let (text, pattern) = (operand(0)?, operand(1)?);
-                let texts = text.as_str().zip(pattern.as_str());
-                truth(
-                    texts
-                        .map(|(text, pattern)| like::matches(text, pattern, *escape, bindings.rules.budget))
-                        .transpose()?,
-                )
-            }
-            Operator::Not => {
-                if let Value::Boolean(flag) = *operand(0)? {
-                    Value::Boolean(!flag)
-                } else {
-                    Value::Null
-                }
-            }
-            Operator::And => self.decided_by(false, bindings)?,
-            Operator::Or => self.decided_by(true, bindings)?,
             Operator::Array => Value::Array(all()?),
             Operator::Struct => Value::Struct(all()?),
             Operator::Map => map_of(all()?.as_chunks().0.iter().map(|[key, value]| (key.clone(), value.clone()))),
@@ -217,19 +236,19 @@ impl Expression {
     fn chosen<'a>(
         &'a self,
         first_test: usize,
-        bindings: Bindings<'a>,
-        is_wanted: impl Fn(&Value) -> bool,
+        bindings: &Bindings<'a>,
+        is_wanted: impl Fn(&Expression) -> Computed<bool>,
     ) -> Computed<Cow<'a, Value>> {
         let (branches, otherwise) = self.operands[first_test..].as_chunks();
         for [test, result] in branches {
-            if is_wanted(&*test.value(bindings)?) {
+            if is_wanted(test)? {
                 return result.value(bindings);
             }
         }
         otherwise[0].value(bindings)
     }
 
-    fn is_listed(&self, bindings: Bindings<'_>) -> Computed<Option<bool>> {
+    fn is_listed(&self, bindings: &Bindings<'_>) -> Computed<Option<bool>> {
         let value = self.operands[0].value(bindings)?;
         if self.operator == Operator::InSorted {
             return Ok(self.is_in_sorted(&value));
@@ -253,22 +272,27 @@ impl Expression {
     }
 
     /// Computes `AND` or `OR`. The operands behind the first one with the deciding value are not computed.
-    fn decided_by(&self, deciding: bool, bindings: Bindings<'_>) -> Computed<Value> {
-        let mut result = Value::Boolean(!deciding);
+    fn decided_by(&self, deciding: bool, bindings: &Bindings<'_>) -> Computed<Option<bool>> {
+        let mut result = Some(!deciding);
         for operand in &self.operands {
-            match *operand.value(bindings)? {
-                Value::Boolean(flag) if flag == deciding => return Ok(Value::Boolean(flag)),
-                Value::Null => result = Value::Null,
-                _ => {}
+            match operand.truth(bindings)? {
+                Some(flag) if flag == deciding => return Ok(Some(flag)),
+                Some(_) => {}
+                None => result = None,
             }
         }
         Ok(result)
     }
 
-    fn called(&self, site: &CallSite, bindings: Bindings<'_>) -> Computed<Value> {
-        let values = self.operands.iter().map(|operand| operand.value(bindings)).collect::<Computed<Vec<_>>>()?;
+    fn called(&self, site: &CallSite, bindings: &Bindings<'_>) -> Computed<Value> {
+        let mut values = SmallVec::<[Cow<'_, Value>; USUAL_ARGUMENTS_MAX]>::new();
+        for operand in &self.operands {
+            values.push(operand.value(bindings)?);
+        }
         let code = match site.function.body {
-            FunctionBody::Strict(_) if values.iter().any(|value| **value == Value::Null) => return Ok(Value::Null),
+            FunctionBody::Strict(_) if values.iter().any(|value| matches!(**value, Value::Null)) => {
+                return Ok(Value::Null);
+            }
             FunctionBody::Strict(code) | FunctionBody::Lenient(code) | FunctionBody::Rows(code) => code,
             FunctionBody::Aggregate(_)
             | FunctionBody::ByZone
@@ -285,7 +309,7 @@ impl Expression {
             .map_err(|why| bad(format!("{}: {why}", site.function.name)))
     }
 
-    fn with_lambdas(&self, usage: LambdaUse, bindings: Bindings<'_>) -> Computed<Value> {
+    fn with_lambdas(&self, usage: LambdaUse, bindings: &Bindings<'_>) -> Computed<Value> {
         let collection = self.operands[0].value(bindings)?;
         let elements: Vec<Vec<&Value>> = match &*collection {
             Value::Array(items) => items.iter().map(|item| vec![item]).collect(),
@@ -316,8 +340,8 @@ impl Expression {
     }
 
     /// Computes the body of a lambda.
-    fn applied(&self, parameters: &[&Value], outer: Bindings<'_>) -> Computed<Value> {
-        let result = self.owned(Bindings { parameters, outer: Some(&outer), ..outer })?;
+    fn applied(&self, parameters: &[&Value], outer: &Bindings<'_>) -> Computed<Value> {
+        let result = self.owned(&Bindings { parameters, outer: Some(outer), ..*outer })?;
         let left = outer.budget.get().checked_sub(result.size().max(LAMBDA_BYTES_MAX / LAMBDA_CALLS_MAX));
         outer.budget.set(left.ok_or_else(|| bad("the lambdas are called too often, or return too much"))?);
         Ok(result)
@@ -325,15 +349,15 @@ impl Expression {
 }
 
 impl<'a> Bindings<'a> {
-    fn tolerated(self, result: Computed<Value>) -> Computed<Value> {
+    fn tolerated(&self, result: Computed<Value>) -> Computed<Value> {
         result.or_else(|why| if self.rules.is_lenient { Ok(Value::Null) } else { Err(why) })
     }
 
-    fn charge(self, value: &Value) -> Computed<()> {
+    fn charge(&self, value: &Value) -> Computed<()> {
         self.rules.budget.map_or(Ok(()), |budget| budget.produce(value.size()).map_err(bad))
     }
 
-    fn parameter(self, from_last: usize) -> &'a Value {
+    fn parameter(&self, from_last: usize) -> &'a Value {
         match (self.parameters.len().checked_sub(from_last + 1), self.outer) {
             (Some(at), _) => self.parameters[at],
             (None, Some(outer)) => outer.parameter(from_last - self.parameters.len()),
@@ -353,10 +377,6 @@ impl Comparison {
             Comparison::GreaterOrEqual => order.is_ge(),
         }
     }
-}
-
-fn truth(flag: Option<bool>) -> Value {
-    flag.map_or(Value::Null, Value::Boolean)
 }
 
 /// Returns None if a value is null.

@@ -42,6 +42,9 @@ pub(crate) struct SchemaHeaders<'a> {
 impl<'a> SchemaHeaders<'a> {
     /// Finds them among the names and values of all headers.
     pub(crate) fn of(all: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>, part: Part) -> SchemaHeaders<'a> {
+        if all.size_hint().1 == Some(0) {
+            return SchemaHeaders::default();
+        }
         let mut prefix = None;
         let others = all.inspect(|(name, value)| {
             if *name == id_header(part).as_bytes() {
@@ -117,8 +120,9 @@ impl PartReader {
             RecordFormat::None => return Ok(None),
             RecordFormat::Delimited => return Ok(Some(self.read_line(text(bytes)?)?)),
             RecordFormat::Kafka => {
-                let column = |at: &usize| kafka::read(bytes, &self.layout.columns[*at].1);
-                return Ok(Some(self.wanted.iter().map(column).collect::<Computed<_>>()?));
+                // This format has one column at most.
+                let only = self.wanted.first().map(|at| kafka::read(bytes, &self.layout.columns[*at].1)).transpose()?;
+                return Ok(Some(only.map_or_else(Vec::new, |value| vec![value])));
             }
             RecordFormat::Json => self.read_json(text(bytes)?.trim_ascii())?,
             RecordFormat::ConnectJson => {

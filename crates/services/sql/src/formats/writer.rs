@@ -105,8 +105,8 @@ impl PartWriter {
         for (at, from) in self.unwritten.iter().flatten().enumerate() {
             values.to_mut()[at] = cast(&values[at], from, &columns[at].1)?;
         }
-        if self.has_decimals {
-            // A sum or a rounded number may have outgrown its type, and no reader would accept it.
+        // A sum or a rounded number may have outgrown its type, and no reader would accept it.
+        if self.has_decimals && !values.iter().zip(columns).all(|(value, (_, of))| is_in_type(value, of)) {
             for (value, (name, of)) in values.to_mut().iter_mut().zip(columns) {
                 let named = |why| if encoding.is_wrapped { in_field(name, &why) } else { why };
                 *value = import(std::mem::take(value), None, of).map_err(named)?;
@@ -143,6 +143,19 @@ impl PartWriter {
             (None, None) => Format::PLAIN.write(Some(&self.schema), last, &mut out)?,
         }
         Ok(Some(out))
+    }
+}
+
+/// Returns true only if [`import`] would leave a value as it is.
+fn is_in_type(value: &Value, of: &SqlType) -> bool {
+    match (value, of) {
+        (Value::Decimal(number), SqlType::Decimal { precision, scale }) => {
+            number.scale() == scale.cast_signed() && number.precision() <= *precision
+        }
+        (Value::Null, _) | (Value::Int64(_), SqlType::BigInt) | (Value::Int32(_), SqlType::Integer) => true,
+        (Value::Timestamp(_), _) => of.is_timestamp(),
+        (Value::String(_), _) => of.is_text(),
+        _ => false,
     }
 }
 

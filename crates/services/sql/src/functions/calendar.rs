@@ -29,6 +29,8 @@ const LENGTHS: [(&str, i128); 6] = [
     ("day", DAY),
 ];
 
+const CALENDAR_UNITS: [&str; 8] = ["week", "month", "quarter", "year", "epoch", "dow", "isodow", "doy"];
+
 /// The parts of a pattern of `TO_CHAR`, the longer ones first, each with its format for `strftime`.
 const PATTERNS: [(&str, &str); 21] = [
     ("YYYY", "%Y"),
@@ -78,7 +80,7 @@ functions! {
     "TO_TIMESTAMP" "DOUBLE -> TIMESTAMP | STRING, STRING -> TIMESTAMP" "Returns the timestamp of seconds since 1970, or of a text with such a pattern." "TO_TIMESTAMP(1.5)" => r#""1970-01-01T00:00:01.500""#,
         Strict(|it| it.time_result(Some(if it.is_null(1) { of_seconds(it)? } else { parsed(it)? })));
     "TO_CHAR" "TIMESTAMP, STRING -> STRING" "Writes a timestamp with such a pattern." "TO_CHAR(DATE '2026-12-23', 'Dy, YYYY-MM')"
-        => r#""Wed, 2026-12""#, Strict(|it| formatted(it.micros(0), it.text(1)).map(Value::String));
+        => r#""Wed, 2026-12""#, Strict(|it| formatted(it.micros(0), &it.compiled(1, writing_parts)?).map(Value::String));
     "TIMEZONE" "STRING, TIMESTAMP -> TIMESTAMP" "Is `time AT TIME ZONE zone`: `FROM_TIME_ZONE` for a local timestamp, and otherwise `AT_TIME_ZONE`."
         "TIMEZONE('-05:00', TIMESTAMPTZ '2026-12-23T12:00Z')" => r#""2026-12-23T07:00:00.000""#, ByZone;
     "AT_TIME_ZONE" "TIMESTAMP, STRING -> LOCAL TIMESTAMP" "Returns what the clocks of a zone show at a time."
@@ -93,7 +95,7 @@ pub(super) fn check_literal(function: &str, at: usize, text: &str) -> Computed<(
     match (function, at) {
         ("DATE_TRUNC", 0) => truncated(text, 0).map(drop),
         ("DATE_PART", 0) => part(text, 0, &SqlType::Timestamp).map(drop),
-        ("TO_CHAR", 1) => formatted(0, text).map(drop),
+        ("TO_CHAR", 1) => writing_parts(text).map(drop),
         ("TO_DATE" | "TO_TIMESTAMP", 1) => reading_format(text).map(drop),
         _ => Ok(()),
     }
@@ -101,15 +103,18 @@ pub(super) fn check_literal(function: &str, at: usize, text: &str) -> Computed<(
 
 /// Returns the places behind the point that `DATE_PART` has for a unit, or None if that part is a `DOUBLE`.
 pub(crate) fn field_places(unit: &str) -> Option<u32> {
-    match singular(unit).as_str() {
+    match singular(unit) {
         "epoch" | "second" => None,
         "millisecond" => Some(3),
         _ => Some(0),
     }
 }
 
-fn singular(unit: &str) -> String {
-    unit.trim_end_matches(['s', 'S']).to_lowercase()
+/// Returns the name of a unit in any spelling, or an empty text for an unknown one.
+fn singular(unit: &str) -> &'static str {
+    let unit = unit.trim_end_matches(['s', 'S']);
+    let mut all = LENGTHS.iter().map(|(name, _)| name).chain(&CALENDAR_UNITS);
+    all.find(|name| name.eq_ignore_ascii_case(unit)).map_or("", |name| name)
 }
 
 fn in_utc(micros: i128) -> Computed<CycledTime> {
@@ -150,7 +155,7 @@ fn truncated(unit: &str, micros: i128) -> Computed<i128> {
     if let Some((_, length)) = LENGTHS.iter().find(|(name, _)| *name == unit) {
         return Ok(micros - micros.rem_euclid(*length));
     }
-    let month = match unit.as_str() {
+    let month = match unit {
         "week" => return Ok(time.micros_of(date.into()) - DAY * i128::from(date.weekday().to_monday_zero_offset())),
         "month" => date.month(),
         "quarter" => (date.month() - 1) / 3 * 3 + 1,
@@ -166,7 +171,7 @@ fn any_part(arguments: &Arguments<'_>) -> Computed<f64> {
     let (months, rest) = time::interval_parts(arguments.value(1));
     let of = &arguments.site.types[1];
     let days = arguments.value(2).as_i64().map_or(rest / DAY, i128::from);
-    match singular(arguments.text(0)).as_str() {
+    match singular(arguments.text(0)) {
         _ if of.is_temporal() => part(arguments.text(0), rest, of),
         "year" => Ok((months / 12) as f64),
         "month" => Ok((months % 12) as f64),
@@ -198,7 +203,7 @@ fn age(arguments: &Arguments<'_>) -> Computed<Value> {
 fn part(unit: &str, micros: i128, of: &SqlType) -> Computed<f64> {
     let is_instant = of.is_timestamp();
     let of_day = if is_instant { micros.rem_euclid(DAY) } else { micros % DAY };
-    Ok(match singular(unit).as_str() {
+    Ok(match singular(unit) {
         "epoch" if micros % MICROS_PER_MS == 0 => (micros / MICROS_PER_MS) as f64 / 1000.0,
         "epoch" => micros as f64 / SECOND as f64,
         "microsecond" => (of_day % MINUTE) as f64,
@@ -260,25 +265,25 @@ fn of_seconds(arguments: &Arguments<'_>) -> Computed<i128> {
 }
 
 /// A part of a pattern of PostgreSQL.
-enum PatternPart<'a> {
+enum PatternPart {
     /// With its format for `strftime`.
     Field(&'static str, &'static str),
-    Text(&'a str),
+    Text(String),
 }
 
 /// `fits` returns whether the rest of the pattern begins with the name of a field.
-fn pattern_parts(mut rest: &str, fits: fn(&str, &str) -> bool) -> Computed<Vec<PatternPart<'_>>> {
+fn pattern_parts(mut rest: &str, fits: fn(&str, &str) -> bool) -> Computed<Vec<PatternPart>> {
     let mut parts = Vec::new();
     while let Some(first) = rest.chars().next() {
         let (part, behind) = if let Some((name, format)) = PATTERNS.iter().find(|(name, _)| fits(rest, name)) {
             (PatternPart::Field(name, format), &rest[name.len()..])
         } else if let Some((quoted, behind)) = rest.strip_prefix('"').and_then(|rest| rest.split_once('"')) {
-            (PatternPart::Text(quoted), behind)
+            (PatternPart::Text(quoted.to_owned()), behind)
         } else if first.is_ascii_alphabetic() {
             let known = PATTERNS.map(|(name, _)| name).join(", ");
             return Err(bad(format!("the pattern has other letters than {known}; put a text in double quotes")));
         } else {
-            (PatternPart::Text(&rest[..first.len_utf8()]), &rest[first.len_utf8()..])
+            (PatternPart::Text(first.into()), &rest[first.len_utf8()..])
         };
         parts.push(part);
         rest = behind;
@@ -286,20 +291,24 @@ fn pattern_parts(mut rest: &str, fits: fn(&str, &str) -> bool) -> Computed<Vec<P
     Ok(parts)
 }
 
-fn formatted(micros: i128, pattern: &str) -> Computed<String> {
-    let CycledTime { clocks: time, years } = in_utc(micros)?;
+fn writing_parts(pattern: &str) -> Computed<Vec<PatternPart>> {
     // The case of a name says how it is written, and that of a number means nothing.
     let fits = |rest: &str, name: &str| {
         rest.starts_with(name) || name == name.to_uppercase() && name != "AM" && rest.starts_with(&name.to_lowercase())
     };
-    let text = |part| match part {
+    pattern_parts(pattern, fits)
+}
+
+fn formatted(micros: i128, parts: &[PatternPart]) -> Computed<String> {
+    let CycledTime { clocks: time, years } = in_utc(micros)?;
+    let text = |part: &PatternPart| match part {
         PatternPart::Field("Month" | "Day", format) => format!("{:9}", time.strftime(format).to_string()),
         PatternPart::Field("YYYY", _) if years > 0 => (time.year() + years).to_string(),
         PatternPart::Field("IYYY", _) if years > 0 => (time.date().iso_week_date().year() + years).to_string(),
         PatternPart::Field(_, format) => time.strftime(format).to_string(),
-        PatternPart::Text(text) => text.to_owned(),
+        PatternPart::Text(text) => text.clone(),
     };
-    Ok(pattern_parts(pattern, fits)?.into_iter().map(text).collect())
+    Ok(parts.iter().map(text).collect())
 }
 
 /// Returns the format for `strptime`.

@@ -47,13 +47,13 @@ fn trimmed(arguments: &Arguments<'_>) -> impl Fn(char) -> bool {
 
 fn split_part(arguments: &Arguments<'_>) -> Computed<Value> {
     let [text, delimiter] = [0, 1].map(|at| arguments.text(at));
-    let parts: Vec<&str> = if delimiter.is_empty() { vec![text] } else { text.split(delimiter).collect() };
+    let parts = || text.splitn(if delimiter.is_empty() { 1 } else { usize::MAX }, delimiter);
     let at = match arguments.integer(2) {
         0 => return Err(bad("the position must not be 0")),
         position @ 1.. => position - 1,
-        position => parts.len() as i64 + position,
+        position => parts().count() as i64 + position,
     };
-    Ok(string(usize::try_from(at).ok().and_then(|at| parts.get(at).copied()).unwrap_or_default()))
+    Ok(string(usize::try_from(at).ok().and_then(|at| parts().nth(at)).unwrap_or_default()))
 }
 
 fn repeated(arguments: &Arguments<'_>) -> Computed<Value> {

@@ -71,6 +71,11 @@ pub(crate) fn calculate(operator: Arithmetic, left: &Value, right: &Value, of: &
             Some((left, right)) => Value::Float64(of_doubles(operator, left, right)),
             None => Value::Null,
         }),
+        (SqlType::Decimal { scale, .. }, ..)
+            if let Some(number) = decimal::calculate_short(operator, left, right, scale.cast_signed()) =>
+        {
+            Ok(number.into())
+        }
         (SqlType::Decimal { scale, .. }, ..) => match decimal::of_value(left).zip(decimal::of_value(right)) {
             Some((left, right)) => of_decimals(operator, &left, &right, scale.cast_signed()).map(Value::from),
             None => Ok(Value::Null),
@@ -169,4 +174,29 @@ pub(crate) fn of_decimals(operator: Arithmetic, left: &Decimal, right: &Decimal,
         }
     };
     decimal::rescale(&exact, scale, Rounding::HalfUp)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Arithmetic, Decimal, Value, decimal, of_decimals};
+    use proptest::prelude::{Strategy, any, prop_oneof, proptest};
+
+    fn number() -> impl Strategy<Value = Decimal> {
+        let digits = prop_oneof![-999..999i64, any::<i64>(), i64::MAX - 1.., ..i64::MIN + 2];
+        (digits, -2..20).prop_map(|(digits, scale)| Decimal::new(digits.into(), scale))
+    }
+
+    proptest! {
+        #[test]
+        fn short_numbers_give_the_results_of_long_ones(left in number(), right in number(), scale in 0..40) {
+            let [own, other] = [&left, &right].map(|number| Value::from(number.clone()));
+            for operator in [Arithmetic::Add, Arithmetic::Subtract, Arithmetic::Multiply] {
+                if let Some(short) = decimal::calculate_short(operator, &own, &other, scale) {
+                    assert_eq!(Ok(short), of_decimals(operator, &left, &right, scale));
+                }
+            }
+            let ([left, right], _) = decimal::aligned(&left, &right).unwrap();
+            assert_eq!(decimal::compare(&own, &other), left.cmp(&right));
+        }
+    }
 }

@@ -11,7 +11,10 @@ pub(crate) fn compare(left: &Value, right: &Value) -> Ordering {
     match (left, right) {
         (Value::Null, _) | (_, Value::Null) => matches!(right, Value::Null).cmp(&matches!(left, Value::Null)),
         (Value::String(left), Value::String(right)) => left.cmp(right),
-        (Value::Int64(left), Value::Int64(right)) => left.cmp(right),
+        (Value::Int64(left), Value::Int64(right)) | (Value::Timestamp(left), Value::Timestamp(right)) => {
+            left.cmp(right)
+        }
+        (Value::Int64(left), Value::Int32(right)) => left.cmp(&i64::from(*right)),
         (Value::Bytes(left), Value::Bytes(right)) => left.cmp(right),
         (Value::Boolean(left), Value::Boolean(right)) => left.cmp(right),
         (Value::Array(left), Value::Array(right)) | (Value::Struct(left), Value::Struct(right)) => {
@@ -23,11 +26,7 @@ pub(crate) fn compare(left: &Value, right: &Value) -> Ordering {
             left.partial_cmp(&right).unwrap_or_else(|| left.is_nan().cmp(&right.is_nan()))
         }
         (Value::Decimal(_), Value::Date(_)) | (Value::Date(_), Value::Decimal(_)) => micros(left).cmp(&micros(right)),
-        (Value::Decimal(_), _) | (_, Value::Decimal(_)) => {
-            let numbers = decimal::of_value(left).zip(decimal::of_value(right));
-            let digits = numbers.and_then(|(left, right)| decimal::aligned(&left, &right).ok());
-            digits.map_or(Ordering::Equal, |([left, right], _)| left.cmp(&right))
-        }
+        (Value::Decimal(_), _) | (_, Value::Decimal(_)) => decimal::compare(left, right),
         _ => instant(left).or(left.as_i64()).cmp(&instant(right).or(right.as_i64())),
     }
 }

@@ -1,9 +1,11 @@
 //! Exact numbers: their scale, their rounding and their digits.
 
 use super::{Computed, bad};
+use crate::syntax::tree::Arithmetic;
 use num_bigint::{BigInt, Sign};
 use ottla_connector::Value;
 use ottla_connector::data::Decimal;
+use std::cmp::Ordering;
 
 /// The most places by which a point moves. A record could otherwise ask for a number with billions of digits.
 const SHIFT_MAX: u32 = 5000;
@@ -28,11 +30,55 @@ pub(crate) fn of_value(value: &Value) -> Option<Decimal> {
     }
 }
 
+/// Returns the digits and the scale of an integer or a decimal, if 64 bits hold them. Most numbers are computed so.
+fn short(value: &Value) -> Option<(i64, i32)> {
+    match value {
+        Value::Decimal(number) => Some((number.unscaled().try_into().ok()?, number.scale())),
+        other => Some((other.as_i64()?, 0)),
+    }
+}
+
+/// Returns digits with so many further zeros, if 128 bits hold them.
+fn shifted(digits: i128, zeros: i32) -> Option<i128> {
+    digits.checked_mul(10i64.checked_pow(zeros.try_into().ok()?)?.into())
+}
+
+/// Like [`aligned`] for two [`short`] numbers.
+fn aligned_short(left: &Value, right: &Value) -> Option<([i128; 2], i32)> {
+    let [(left, left_scale), (right, right_scale)] = [short(left)?, short(right)?];
+    let scale = left_scale.max(right_scale);
+    let digits = |digits: i64, own: i32| shifted(digits.into(), scale.checked_sub(own)?);
+    Some(([digits(left, left_scale)?, digits(right, right_scale)?], scale))
+}
+
+/// Returns a sum, a difference or a product with a scale. Returns None unless the numbers are short, and nothing is rounded.
+pub(super) fn calculate_short(operator: Arithmetic, left: &Value, right: &Value, scale: i32) -> Option<Decimal> {
+    let (digits, own_scale) = match operator {
+        Arithmetic::Add => aligned_short(left, right).map(|([left, right], scale)| (left + right, scale))?,
+        Arithmetic::Subtract => aligned_short(left, right).map(|([left, right], scale)| (left - right, scale))?,
+        Arithmetic::Multiply => {
+            let [(left, left_scale), (right, right_scale)] = [short(left)?, short(right)?];
+            (i128::from(left) * i128::from(right), left_scale.checked_add(right_scale)?)
+        }
+        Arithmetic::Divide | Arithmetic::Remainder => return None,
+    };
+    Some(Decimal::new(shifted(digits, scale.checked_sub(own_scale)?)?, scale))
+}
+
+/// Orders two exact numbers.
+pub(super) fn compare(left: &Value, right: &Value) -> Ordering {
+    if let Some(([left, right], _)) = aligned_short(left, right) {
+        return left.cmp(&right);
+    }
+    let digits = of_value(left).zip(of_value(right)).and_then(|(left, right)| aligned(&left, &right).ok());
+    digits.map_or(Ordering::Equal, |([left, right], _)| left.cmp(&right))
+}
+
 pub(crate) fn power_of_ten(exponent: u32) -> Computed<BigInt> {
     if exponent > SHIFT_MAX {
         return Err(bad(format!("the number has more than {SHIFT_MAX} digits")));
     }
-    Ok(BigInt::from(10).pow(exponent))
+    Ok(10u64.checked_pow(exponent).map_or_else(|| BigInt::from(10).pow(exponent), BigInt::from))
 }
 
 /// Divides by a number that is not zero.
@@ -80,7 +126,10 @@ pub(crate) fn fit(number: &Decimal, precision: u32, scale: u32) -> Computed<Valu
 
 /// Like [`fit`] for a number from a record, which must not lose a digit.
 pub(crate) fn fit_exactly(number: &Decimal, precision: u32, scale: u32) -> Computed<Value> {
-    let cut = rescale(number, number.scale().min(scale.cast_signed()), Rounding::TowardZero)?;
+    if number.scale() <= scale.cast_signed() {
+        return fit(number, precision, scale);
+    }
+    let cut = rescale(number, scale.cast_signed(), Rounding::TowardZero)?;
     if rescale(&cut, number.scale(), Rounding::TowardZero)? != *number {
         return Err(bad(format!("the number has more digits behind its point than DECIMAL({precision}, {scale})")));
     }

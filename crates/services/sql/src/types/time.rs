@@ -15,6 +15,7 @@ use ottla_schema::value::calendar;
 pub(crate) const DAY_MS: i64 = 86_400_000;
 pub(crate) const MICROS_PER_MS: i128 = 1000;
 const NANOS_PER_MICRO: i128 = 1000;
+const EPOCH: DateTime = jiff::civil::datetime(1970, 1, 1, 0, 0, 0, 0);
 /// The calendar repeats every 400 years.
 const CYCLE_MS: i64 = 146_097 * DAY_MS;
 /// The ms of the years 10000 to 99999. A zone or an interval moves the last day of 9999 there.
@@ -30,7 +31,7 @@ pub(crate) fn micros(value: &Value) -> Option<i128> {
 
 /// Returns the ms of such a value, without their fraction.
 pub(crate) fn whole_ms(value: &Value) -> Option<i64> {
-    micros(value)?.div_euclid(MICROS_PER_MS).try_into().ok()
+    instant(value).or_else(|| micros(value)?.div_euclid(MICROS_PER_MS).try_into().ok())
 }
 
 /// Returns an interval, a timestamp or its time of day. A type of whole ms drops the fraction.
@@ -131,6 +132,28 @@ pub(crate) fn micros_in(time: DateTime, zone: &TimeZone) -> i128 {
 
 /// Reads `2026-12-23T03:57:00.000+01:00`. Parts may be left out from the right, and a space may stand for the `T`.
 pub(crate) fn parse_micros(text: &str) -> Option<i128> {
+    parse_usual(text.as_bytes()).or_else(|| parse_any(text))
+}
+
+/// Reads the form that nearly all records have, in a fraction of the time: all parts up to the second, in UTC.
+fn parse_usual(text: &[u8]) -> Option<i128> {
+    let (head, rest) = text.strip_suffix(b"Z").unwrap_or(text).split_first_chunk::<19>()?;
+    let [_, _, _, _, b'-', _, _, b'-', _, _, b'T' | b' ', _, _, b':', _, _, b':', _, _] = head else { return None };
+    let number = |digits: &[u8]| {
+        digits.iter().try_fold(0, |number, digit| digit.is_ascii_digit().then(|| 10 * number + i32::from(digit - b'0')))
+    };
+    let nanos = match rest {
+        [] => 0,
+        [b'.', digits @ ..] if (1..=9).contains(&digits.len()) => number(digits)? * 10i32.pow(9 - digits.len() as u32),
+        _ => return None,
+    };
+    let part = |at: usize| number(&head[at..at + 2]).map(|number| number as i8);
+    let date = Date::new(number(&head[..4])? as i16, part(5)?, part(8)?).ok()?;
+    let time = date.to_datetime(Time::new(part(11)?, part(14)?, part(17)?, 0).ok()?);
+    Some((time.duration_since(EPOCH).as_secs() * 1_000_000 + i64::from(nanos / 1000)).into())
+}
+
+fn parse_any(text: &str) -> Option<i128> {
     let (date, rest) = text.split_once(['T', ' ']).unwrap_or((text, ""));
     let (time, offset) = rest.split_at(rest.find(['+', '-', 'Z']).unwrap_or(rest.len()));
     let zone = if offset.is_empty() { TimeZone::UTC } else { zone(offset)? };
@@ -238,4 +261,26 @@ pub(crate) fn sortable_time(text: &str, rules: TimeRules) -> Option<String> {
     let sortable = timestamp_text(ms) + finer.trim_end_matches('0');
     // An offset can move a time into the year 10000, whose first digit would sort first.
     Some(if FIVE_DIGIT_YEARS.contains(&ms) { format!("9999~{sortable}") } else { sortable })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{parse_any, parse_usual};
+    use proptest::proptest;
+
+    #[test]
+    fn usual_form_is_read_by_the_short_way() {
+        assert_eq!(parse_usual(b"1969-12-31 23:59:59.9999999Z"), Some(-1));
+    }
+
+    proptest! {
+        #[test]
+        fn short_way_agrees_with_the_general_one(
+            text in r"[0-9]{4}-[01][0-9]-[0-3][0-9][T ][0-2][0-9]:[0-6][0-9]:[0-6][0-9](\.[0-9]{0,10})?(Z|Z| |\+01|x)?"
+        ) {
+            if let Some(micros) = parse_usual(text.as_bytes()) {
+                assert_eq!(Some(micros), parse_any(&text));
+            }
+        }
+    }
 }
