@@ -23,6 +23,11 @@ pub(super) trait Question {
         &Route::Any
     }
 
+    /// Returns whether the first request goes to the leaders that the client knows, which saves a round trip.
+    fn takes_known_leaders(&self) -> bool {
+        false
+    }
+
     /// Makes the request. The leader may take `timeout_ms` for it.
     fn request(&self, partitions: &[TopicPartition], timeout_ms: i32) -> Self::Request;
 
@@ -60,7 +65,12 @@ pub(super) async fn ask_checked<Q: Question>(
     let mut failures = 0;
     while !left.is_empty() {
         let mut by_leader: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
-        for (place, leader) in leaders(admin, question.guide(), &left, goal, &mut checked).await? {
+        let may_guess = failures == 0 && goal.is_none() && question.takes_known_leaders();
+        let named = match if may_guess { known_leaders(admin, &left).await } else { None } {
+            Some(known) => known,
+            None => leaders(admin, question.guide(), &left, goal, &mut checked).await?,
+        };
+        for (place, leader) in named {
             match leader {
                 Ok(leader) => by_leader.entry(leader).or_default().push(place),
                 Err(error) => drop(results.insert(place, Err(error))),
@@ -116,6 +126,18 @@ fn has_moved(error: Option<&RequestError>, had_leader: bool) -> bool {
         .contains(&code),
         None => error.may_pass(),
     }
+}
+
+/// Returns None unless the client's own metadata has a leader for each partition.
+async fn known_leaders(admin: &Admin, partitions: &BTreeSet<TopicPartition>) -> Option<ByPartition<BrokerId>> {
+    let mut names = Vec::from_iter(partitions.iter().map(|place| place.topic.as_str()));
+    names.dedup();
+    let image = admin.cluster().topics(&names, admin.cluster().deadline()).await.ok()?;
+    let mut known = ByPartition::new();
+    for place in partitions {
+        known.insert(place.clone(), Ok(image.leader(&place.topic, place.partition)?.0));
+    }
+    Some(known)
 }
 
 /// Returns the leader of each partition, or why there is none.

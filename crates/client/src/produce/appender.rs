@@ -21,11 +21,18 @@ pub enum PartitionChoice<'r> {
 pub struct RecordAppender {
     handle: Arc<Handle>,
     now: Monotonic,
+    batch_bytes_max: usize,
 }
 
 impl RecordAppender {
     pub(crate) fn new(handle: Arc<Handle>) -> RecordAppender {
-        RecordAppender { now: handle.cluster().now(), handle }
+        RecordAppender { now: handle.cluster().now(), handle, batch_bytes_max: usize::MAX }
+    }
+
+    /// Keeps the batches of this run smaller than the producer's. A reader of a single record has to fetch its whole batch.
+    #[must_use]
+    pub fn with_batches_of(self, batch_bytes_max: usize) -> RecordAppender {
+        RecordAppender { batch_bytes_max, ..self }
     }
 
     /// Puts a record into a batch. A negative timestamp stands for the present time.
@@ -45,7 +52,8 @@ impl RecordAppender {
             PartitionChoice::Given(partition) => (Some(partition), None),
             PartitionChoice::ByKey(bytes) => (None, bytes),
         };
-        let item = Item { topic, partition, spread_by, size: room_of(&record), record };
+        let item =
+            Item { topic, partition, spread_by, size: room_of(&record), record, batch_bytes_max: self.batch_bytes_max };
         if let Ok(Some(added)) = self.handle.try_add(&item, self.now) {
             return Ok(added);
         }

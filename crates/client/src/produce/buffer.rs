@@ -96,6 +96,8 @@ pub(super) struct Item<'r> {
     pub(super) record: NewRecord<'r>,
     /// Bytes of room that were taken for it.
     pub(super) size: usize,
+    /// It begins a new batch rather than making one larger than this, also if the producer's batches may be larger.
+    pub(super) batch_bytes_max: usize,
 }
 
 impl Buffer {
@@ -174,7 +176,7 @@ impl Buffer {
         };
         let id = topic.places[index];
         let place = &mut places[id.0];
-        let has_room = |last: &Gathered| last.builder.size() + item.size <= place.bytes_max;
+        let has_room = |last: &Gathered| last.builder.size() + item.size <= place.bytes_max.min(item.batch_bytes_max);
         let is_new = !place.batches.back().is_some_and(has_room);
         if is_new {
             if place.batches.is_empty() {

@@ -61,7 +61,14 @@ impl Prepared {
     ) -> Item<'r> {
         let part = |range: &Option<Range<usize>>| range.clone().map(|range| &self.bytes[range]);
         let record = NewRecord { timestamp, key: part(&self.key), value: part(&self.value), headers };
-        Item { topic, partition, spread_by: part(&self.spread_by), size: room_of(&record), record }
+        Item {
+            topic,
+            partition,
+            spread_by: part(&self.spread_by),
+            size: room_of(&record),
+            record,
+            batch_bytes_max: usize::MAX,
+        }
     }
 }
 

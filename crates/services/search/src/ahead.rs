@@ -64,6 +64,7 @@ impl<'a> ReadAhead<'a> {
     }
 
     /// Returns the records of a range. If that takes a request, it also fetches as many of the `upcoming` ranges as fit.
+    /// Returns None if the caller has to fetch the range by itself.
     pub(crate) async fn take(
         &mut self,
         place: &TopicPartition,
@@ -76,7 +77,9 @@ impl<'a> ReadAhead<'a> {
         }
         if !self.has(place, start) {
             self.fetched.remove(place);
-            let others = upcoming().into_iter().filter(|(other, _)| other != place);
+            let mut others = upcoming().into_iter().filter(|(other, _)| other != place).peekable();
+            // The caller's own fetch of a single range is faster than a task.
+            others.peek()?;
             self.start([(place.clone(), range.clone())].into_iter().chain(others));
             self.collect().await;
         }

@@ -80,6 +80,7 @@ pub struct LogOffsets {
     at: At,
     is_committed: bool,
     guide: Route,
+    takes_known_leaders: bool,
     check: Option<CheckGoal>,
 }
 
@@ -98,7 +99,7 @@ impl LogOffsets {
     /// The offsets that these partitions have at `at`.
     pub fn of(partitions: impl IntoIterator<Item = TopicPartition>, at: At) -> LogOffsets {
         let partitions = partitions.into_iter().collect_tree();
-        LogOffsets { partitions, at, is_committed: false, guide: Route::Any, check: None }
+        LogOffsets { partitions, at, is_committed: false, guide: Route::Any, takes_known_leaders: false, check: None }
     }
 
     /// Has [`At::Latest`] stand before the first open transaction, as consumers with `read_committed` see it.
@@ -112,6 +113,13 @@ impl LogOffsets {
     #[must_use]
     pub fn leaders_from(self, guide: Route) -> LogOffsets {
         LogOffsets { guide, ..self }
+    }
+
+    /// Asks the leaders from which this client would fetch, without a request for metadata. A former leader refuses, and
+    /// its successor is then asked.
+    #[must_use]
+    pub fn via_known_leaders(self) -> LogOffsets {
+        LogOffsets { takes_known_leaders: true, ..self }
     }
 
     /// Asks the other replicas first whether a leader has a successor, and then asks that one. A silent replica fails nothing,
@@ -128,7 +136,8 @@ impl LogOffsets {
     ) -> Result<(ByPartition<Option<LogOffset>>, CheckedLeaders), RequestError> {
         let timestamp = self.at.timestamp(admin.cluster().host().clock.wall().0).unwrap_or(NONE);
         let isolation_level = if self.is_committed { READ_COMMITTED } else { 0 };
-        let question = Times { timestamp, isolation_level, since: self.at.capability(), guide: self.guide };
+        let LogOffsets { guide, takes_known_leaders, .. } = self;
+        let question = Times { timestamp, isolation_level, since: self.at.capability(), guide, takes_known_leaders };
         leaders::ask_checked(admin, &question, &self.partitions, check).await
     }
 }
@@ -154,6 +163,7 @@ struct Times {
     isolation_level: i8,
     since: Option<Capability>,
     guide: Route,
+    takes_known_leaders: bool,
 }
 
 impl Question for Times {
@@ -162,6 +172,10 @@ impl Question for Times {
 
     fn guide(&self) -> &Route {
         &self.guide
+    }
+
+    fn takes_known_leaders(&self) -> bool {
+        self.takes_known_leaders
     }
 
     fn request(&self, partitions: &[TopicPartition], timeout_ms: i32) -> Self::Request {

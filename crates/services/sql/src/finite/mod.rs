@@ -13,5 +13,5 @@ mod rewrite;
 mod run;
 
 pub(crate) use operators::{FiniteStatement, HashJoin, RecordBounds, RowOperator, RowStep, SelectedKeys, TopicScan};
-pub(crate) use plan::{FinitePlanner, QuerySources, SystemRows};
+pub(crate) use plan::{FinitePlanner, PlannedSelect, QuerySources, SystemRows};
 pub(crate) use run::{EarlyEnd, FiniteRun, Flow, ReadEvent, TopicRecords, rollup_levels, subtotal_keys, with_ranks};

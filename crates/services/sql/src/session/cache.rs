@@ -1,7 +1,8 @@
 //! What the statements of one login remember, so that a short `SELECT` sends few requests.
 //!
-//! Each `SELECT` asks for the end of the catalog, so it sees every statement that has returned before it. Rights, leaders and the
-//! health of views have no such offset. They count for a moment only, and only if they gave no reason to complain.
+//! A `SELECT` asks for the end of the catalog, so it sees every statement that has returned before it. Only a `SELECT` of known
+//! views takes the catalog of a moment ago. Rights, leaders and the health of views have no such offset. They count for a moment
+//! only, and only if they gave no reason to complain.
 
 use super::catalog_topic::{CATALOG_TOPIC, CatalogSnapshot};
 use super::topics::ClusterTopics;
@@ -16,7 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A revoked right, a new leader or a failed view is noticed after this time.
+/// A revoked right, a new leader, and a view that has failed or that another login has changed are noticed after this time.
 const AGE_MAX: Duration = Duration::from_millis(200);
 /// The wait for a leader that was alive a moment ago. The slower way then finds out why it is silent.
 const OFFSETS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -28,11 +29,19 @@ pub struct SessionCache(Mutex<CachedFacts>);
 /// Lock order: a leaf.
 #[derive(Default)]
 struct CachedFacts {
-    /// With the id of its topic.
-    catalog: Option<(Uuid, Arc<CatalogSnapshot>)>,
+    catalog: Option<CheckedCatalog>,
+    /// When a statement of this login has last changed the cluster.
+    changed_at: Option<Monotonic>,
     logs: BTreeMap<String, (Monotonic, Arc<ReadableLog>)>,
     /// The queries whose rows were current and complete.
     healthy: BTreeMap<String, Monotonic>,
+}
+
+struct CheckedCatalog {
+    topic_id: Uuid,
+    snapshot: Arc<CatalogSnapshot>,
+    /// The snapshot has each statement that had returned before this time.
+    checked_at: Monotonic,
 }
 
 /// A topic that the login may read, with the offsets that it had a moment ago.
@@ -42,25 +51,40 @@ pub(super) struct ReadableLog {
 }
 
 impl ClusterTopics {
+    fn now(&self) -> Monotonic {
+        self.client.host().clock.monotonic()
+    }
+
     fn is_recent(&self, since: Monotonic) -> bool {
-        self.client.host().clock.monotonic().since(since) < AGE_MAX
+        self.now().since(since) < AGE_MAX
     }
 
     /// Forgets everything, because a statement has changed the cluster.
     pub(super) fn forget(&self) {
-        *self.cache.0.lock() = CachedFacts::default();
+        *self.cache.0.lock() = CachedFacts { changed_at: Some(self.now()), ..Default::default() };
+    }
+
+    /// Returns the catalog of a moment ago, if it has all statements of this login.
+    pub(super) fn recent_catalog(&self) -> Option<Arc<CatalogSnapshot>> {
+        let CachedFacts { catalog, changed_at, .. } = &*self.cache.0.lock();
+        let is_usable = |it: &&CheckedCatalog| self.is_recent(it.checked_at) && Some(it.checked_at) > *changed_at;
+        catalog.as_ref().filter(is_usable).map(|it| it.snapshot.clone())
     }
 
     /// Returns the present catalog. It is read again only if it has changed, or if that cannot be ruled out.
     pub(super) fn present_catalog(&self) -> Checked<Arc<CatalogSnapshot>> {
         let Ok(Some(log)) = self.readable_log(CATALOG_TOPIC) else { return self.read_catalog().map(Arc::new) };
+        let checked_at = self.now();
         let end = self.ends(&log.topic, Isolation::Committed).and_then(|ends| ends.first().copied());
-        let known = self.cache.0.lock().catalog.clone();
-        if let Some((_, snapshot)) = known.filter(|(id, it)| *id == log.topic.id && Some(it.end) == end) {
-            return Ok(snapshot);
+        let is_present = |it: &&mut CheckedCatalog| it.topic_id == log.topic.id && Some(it.snapshot.end) == end;
+        if let Some(known) = self.cache.0.lock().catalog.as_mut().filter(is_present) {
+            known.checked_at = checked_at;
+            return Ok(known.snapshot.clone());
         }
         let snapshot = Arc::new(self.read_catalog()?);
-        *self.cache.0.lock() = CachedFacts { catalog: Some((log.topic.id, snapshot.clone())), ..Default::default() };
+        let catalog = Some(CheckedCatalog { topic_id: log.topic.id, snapshot: snapshot.clone(), checked_at });
+        let facts = &mut *self.cache.0.lock();
+        *facts = CachedFacts { catalog, changed_at: facts.changed_at, ..Default::default() };
         Ok(snapshot)
     }
 
@@ -73,7 +97,7 @@ impl ClusterTopics {
         if let Some(log) = self.recent_log(name) {
             return Ok(Some(log));
         }
-        let now = self.client.host().clock.monotonic();
+        let now = self.now();
         let Some(topic) = self.describe(name)? else { return Ok(None) };
         let offsets = self.offsets(&topic)?.wanted;
         if self.check_right(name, Operation::Read).is_err() {
@@ -92,7 +116,12 @@ impl ClusterTopics {
             Isolation::Uncommitted => LogOffsets::of(places, At::Latest),
         };
         let admin = self.client.admin();
-        let ends = self.client.host().within(OFFSETS_TIMEOUT, Box::pin(admin.describe(request))).wait()?.ok()?;
+        let ends = self
+            .client
+            .host()
+            .within(OFFSETS_TIMEOUT, Box::pin(admin.describe(request.via_known_leaders())))
+            .wait()?
+            .ok()?;
         ends.into_values().map(|end| Some(end.ok()??.offset)).collect()
     }
 
@@ -101,7 +130,7 @@ impl ClusterTopics {
     }
 
     pub(super) fn note_healthy(&self, query: &str) {
-        self.cache.0.lock().healthy.insert(query.to_owned(), self.client.host().clock.monotonic());
+        self.cache.0.lock().healthy.insert(query.to_owned(), self.now());
     }
 }
 

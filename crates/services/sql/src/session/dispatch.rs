@@ -92,7 +92,9 @@ impl SqlSession {
         }
         self.topics.samples.take();
         if let StatementTree::Select(select) = &statement.tree {
-            return self.select(self.definer(&self.snapshot(statement, out)?.catalog), select, out);
+            let of_views = self.select_known_views(select, out);
+            return of_views
+                .unwrap_or_else(|| self.select(self.definer(&self.snapshot(statement, out)?.catalog), select, out));
         }
         // Other statements decide by the present topics, and may change them.
         self.topics.forget();

@@ -8,7 +8,7 @@ use crate::bare::{ResultSink, list, text};
 use crate::define::{Definer, TopicCatalog};
 use crate::error::{Checked, SqlError};
 use crate::expression::NameUses;
-use crate::finite::{FinitePlanner, FiniteRun};
+use crate::finite::{FinitePlanner, FiniteRun, PlannedSelect};
 use crate::plan::{Grouping, Purpose, QueryPlan};
 use crate::settings::{ERRORS_AS_NULL, TOLERANCE};
 use crate::syntax::tree::{Dialect, Select};
@@ -22,25 +22,25 @@ impl SqlSession {
         Surroundings { schemas: self.topics.schemas.clone(), masks: self.topics.masks.clone(), is_lenient }
     }
 
-    /// Returns a planner that can plan the statement.
-    pub(super) fn finite_planner<'a>(
+    pub(super) fn finite_plan<'a>(
         &'a self,
         definer: Definer<'a>,
         select: &Select,
         uses: &'a RefCell<NameUses>,
-    ) -> Checked<FinitePlanner<'a>> {
+    ) -> Checked<PlannedSelect<'a>> {
         let planned = |definer| {
             let now_ms = self.topics.now_ms();
             let planner = match select.dialect {
                 Dialect::Ottla => FinitePlanner::new(definer, now_ms),
                 Dialect::Postgres => FinitePlanner::new(PostgresSources { definer, topics: &self.topics }, now_ms),
             };
-            let planner = planner.reporting(uses);
-            let statement = planner.statement(select)?;
+            let planned = planner.reporting(uses).planned(select)?;
+            let statement = &planned.statement;
             statement.histories().into_iter().try_for_each(|topic| self.refuse_hidden_table(topic))?;
-            let mut histories = statement.histories().into_iter().filter(|_| select.dialect == Dialect::Postgres);
-            histories.try_for_each(|topic| self.topics.refuse_possible_view(topic))?;
-            Ok(planner)
+            if select.dialect == Dialect::Postgres {
+                statement.histories().into_iter().try_for_each(|topic| self.topics.refuse_possible_view(topic))?;
+            }
+            Ok(planned)
         };
         self.topics.with_searches(uses, || definer.or_narrow(planned))
     }
@@ -84,7 +84,7 @@ impl SqlSession {
                 bare_topology(plan.clone(), Execution::Following, &surroundings, budget, Arc::default(), |_, _| {})?;
             (plan.outputs.iter().map(|it| vec![text(&it.name), text(&it.value.of)]).collect(), topology.describe())
         } else {
-            let statement = self.finite_planner(definer, select, &uses)?.statement(select)?;
+            let statement = self.finite_plan(definer, select, &uses)?.statement;
             (
                 statement.query.columns.iter().map(|it| vec![text(&it.name), text(&it.of)]).collect(),
                 statement.describe(),
@@ -103,6 +103,30 @@ impl SqlSession {
             self.check_freshness(&sources, definer.catalog, out)?;
             return self.follow(select, (plan, uses.take()), &definer.catalog.types(), out);
         }
+        self.run_finite(definer, self.finite_plan(definer, select, &uses)?, select, &uses, out)
+    }
+
+    /// Runs a `SELECT` with the catalog of a moment ago. Returns None if it has any other source than the views of that catalog,
+    /// because that name may mean a newer view.
+    pub(super) fn select_known_views(&self, select: &Select, out: &mut dyn ResultSink) -> Option<Checked<()>> {
+        let recent = self.topics.recent_catalog().filter(|_| select.emit.is_none())?;
+        recent.catalog.find(&select.from.name).ok()??;
+        self.topics.is_catalog_hidden.set(false);
+        let definer = self.definer(&recent.catalog);
+        let uses = RefCell::default();
+        let planned = self.finite_plan(definer, select, &uses).ok()?;
+        let has_only_views = planned.planner.sources().iter().all(|(.., source)| source.is_view);
+        has_only_views.then(|| self.run_finite(definer, planned, select, &uses, out))
+    }
+
+    fn run_finite<'a>(
+        &'a self,
+        definer: Definer<'a>,
+        mut planned: PlannedSelect<'a>,
+        select: &Select,
+        uses: &'a RefCell<NameUses>,
+        out: &mut dyn ResultSink,
+    ) -> Checked<()> {
         let budget = self.budget();
         let tables = TableAccess { catalog: definer.catalog, connect: &*self.connect, budget: &budget };
         let run = FiniteRun {
@@ -111,14 +135,13 @@ impl SqlSession {
             budget: budget.clone(),
             skips: self.settings.is(&TOLERANCE, "all"),
         };
-        // A subquery can meet a field that no sample has. It runs before the first row is shown.
-        let mut planner = self.finite_planner(definer, select, &uses)?;
-        let sources = Vec::from_iter(planner.sources().into_iter().map(|(.., source)| source));
+        let sources = Vec::from_iter(planned.planner.sources().into_iter().map(|(.., source)| source));
         self.check_freshness(&sources, definer.catalog, out)?;
         loop {
-            match run.select(&planner, select, out) {
+            match run.select(planned, select, out) {
+                // A subquery can meet a field that no sample has. It runs before the first row is shown.
                 Err(error) if self.topics.search(&NameUses::default(), error.unknown_name)? => {
-                    planner = self.finite_planner(definer, select, &uses)?;
+                    planned = self.finite_plan(definer, select, uses)?;
                 }
                 outcome => return outcome,
             }

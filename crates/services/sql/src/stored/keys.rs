@@ -45,7 +45,7 @@ impl TableKeys {
                     | SqlType::BigInt
                     | SqlType::InferredInteger
                     | SqlType::Boolean
-            )
+            ) || *of == SqlType::Numeric && relation.is_view
         };
         let is_keyed = relation.kind == RelationKind::Table && !relation.is_key_implicit && !layout.columns.is_empty();
         if !is_keyed || !layout.columns.iter().all(is_exact) {

@@ -154,7 +154,7 @@ impl<'a> SqlParser<'a> {
     }
 
     pub(super) fn sees_reserved(&self) -> bool {
-        RESERVED.iter().any(|word| self.sees(word))
+        matches!(self.peek(0), TokenKind::Word(word) if RESERVED.iter().any(|it| it.eq_ignore_ascii_case(word)))
     }
 
     /// Parses a name where no keyword can stand.

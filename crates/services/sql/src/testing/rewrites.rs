@@ -29,7 +29,7 @@ pub(super) fn select_of(text: &str) -> Select {
 
 fn rows(
     bench: &TestBench,
-    planner: &FinitePlanner<'_>,
+    planner: FinitePlanner<'_>,
     text: &str,
     mode: ErrorMode,
     masks: Option<ColumnMasks>,
@@ -45,7 +45,8 @@ fn rows(
         skips: matches!(mode, ErrorMode::Skip),
     };
     let mut out = CollectedRows::default();
-    run.select(planner, &select_of(text), &mut out)?;
+    let select = select_of(text);
+    run.select(planner.planned(&select)?, &select, &mut out)?;
     let mut rows = lines(&out);
     rows.sort();
     Ok(rows)
@@ -66,11 +67,11 @@ fn rewriting_keeps_the_rows_of_random_queries() {
         let masks = (seed % 5 == 0).then(|| Arc::new(move |topic: &str| rules.of(topic)) as ColumnMasks);
         for mode in [ErrorMode::Fail, ErrorMode::Skip, ErrorMode::AsNull] {
             let planner = || FinitePlanner::new(bench.definer(), 0);
-            let Ok(plain) = rows(&bench, &planner().without_rewriting(), &text, mode, masks.clone()) else { continue };
+            let Ok(plain) = rows(&bench, planner().without_rewriting(), &text, mode, masks.clone()) else { continue };
             with_rows += u64::from(!plain.is_empty());
 
             assert_eq!(
-                rows(&bench, &planner(), &text, mode, masks.clone()),
+                rows(&bench, planner(), &text, mode, masks.clone()),
                 Ok(plain),
                 "seed {seed}, {mode:?}:\n{records};\n{text}"
             );

@@ -119,6 +119,7 @@ impl TestBench {
             FiniteRun { records, surroundings, budget: budget.into(), skips: self.settings.is(&TOLERANCE, "all") };
         let mut out = CollectedRows::default();
         let uses = RefCell::default();
-        run.select(&FinitePlanner::new(definer, NOW_MS).reporting(&uses), select, &mut out).map(|()| out)
+        run.select(FinitePlanner::new(definer, NOW_MS).reporting(&uses).planned(select)?, select, &mut out)
+            .map(|()| out)
     }
 }

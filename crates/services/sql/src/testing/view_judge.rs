@@ -88,7 +88,8 @@ impl<'a> JudgedView<'a> {
         let records = &TestTopics { log, ..TestTopics::default() };
         let run = FiniteRun { records, surroundings, budget: QueryBudget::new(usize::MAX, None).into(), skips: true };
         let mut out = CollectedRows::default();
-        run.select(&FinitePlanner::new(self.bench.definer(), self.now_ms), &select_of(text), &mut out)?;
+        let select = select_of(text);
+        run.select(FinitePlanner::new(self.bench.definer(), self.now_ms).planned(&select)?, &select, &mut out)?;
         for value in out.rows.iter_mut().flatten() {
             if let Value::Float64(number) = value {
                 *number = format!("{:.12e}", *number + 0.0).parse().unwrap();

@@ -25,8 +25,9 @@ const STORE: &str = "keys";
 /// Time between two checks of the topic: for new partitions, and for records that retention has deleted.
 const ROUND: Duration = Duration::from_secs(300);
 const LOCK_WAIT_MAX: Duration = Duration::from_millis(250);
-/// The pause between two fetches at the end of the topic. Each user reads the records of this time again.
-const FETCH_PAUSE: Duration = Duration::from_millis(100);
+/// The pause between two fetches at the end of the topic. Each user reads the records of this time again. It is shorter than
+/// the usual time between two commits, so the index usually has all records.
+const FETCH_PAUSE: Duration = Duration::from_millis(20);
 /// The longest wait for records, after which unwritten rows may be due.
 const QUIET_WAIT: Duration = Duration::from_secs(10);
 /// Windows of one key beyond which a scan is the better way.
@@ -71,6 +72,8 @@ struct CheckedTopic {
 struct IndexedPartition {
     bases: Bases,
     checkpoint: Checkpoint,
+    /// The position of the reader. It has also passed the markers and the aborted records behind the checkpoint.
+    passed: i64,
 }
 
 /// Where the records of a key are in one partition.
@@ -161,7 +164,7 @@ impl KeyIndex {
             is_whole.then_some(KeyOffsets {
                 topic_id: checked.id,
                 partition: *partition,
-                end: indexed.checkpoint.offset,
+                end: indexed.checkpoint.offset.max(indexed.passed),
                 offsets,
             })
         };
@@ -221,6 +224,10 @@ impl KeyIndex {
                 self.take(&held, form)?;
                 held.done();
             }
+            for (partition, indexed) in &mut self.checked.write().partitions {
+                let position = reader.position(&TopicPartition::new(&self.topic, *partition));
+                indexed.passed = position.map_or(0, |position| position.offset);
+            }
             self.state.commit(self.host.clock.monotonic(), || {})?;
         }
         Ok(reader.close().await?)
@@ -246,8 +253,8 @@ impl KeyIndex {
             // A deletion that the index has missed does no harm, so it has no age.
             let log = Changelog { identity, start, goal, now_ms: 0 };
             let checkpoint = self.checkpoint(client, &at, &log, form).await?;
-            partitions
-                .insert(at.partition, IndexedPartition { bases: self.state.bases(place(at.partition)), checkpoint });
+            let bases = self.state.bases(place(at.partition));
+            partitions.insert(at.partition, IndexedPartition { bases, checkpoint, passed: 0 });
             reader.assign(&[at].into(), Start::Offset(checkpoint.offset));
         }
         *self.checked.write() = CheckedTopic { id: topic.id.0, partitions };
@@ -286,7 +293,7 @@ impl KeyIndex {
     fn take(&self, batch: &Batch, form: FallibleKeyForm<'_>) -> Result<(), IndexFailure> {
         let mut checked = self.checked.write();
         let count = i32::try_from(checked.partitions.len()).unwrap_or(i32::MAX);
-        let Some(IndexedPartition { bases, checkpoint }) = checked.partitions.get_mut(&batch.partition()) else {
+        let Some(IndexedPartition { bases, checkpoint, .. }) = checked.partitions.get_mut(&batch.partition()) else {
             return Ok(());
         };
         let mut keys = KeyBuffers::default();

@@ -8,4 +8,4 @@ mod ordering;
 mod planner;
 mod subqueries;
 
-pub(crate) use planner::{FinitePlanner, QuerySources, SystemRows};
+pub(crate) use planner::{FinitePlanner, PlannedSelect, QuerySources, SystemRows};

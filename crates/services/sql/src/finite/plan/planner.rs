@@ -72,7 +72,17 @@ pub(crate) struct FinitePlanner<'a> {
     pub(in crate::finite) uses: Option<&'a RefCell<NameUses>>,
 }
 
+/// The first plan of a statement, and the planner that makes another one if a record widens a column.
+pub(crate) struct PlannedSelect<'a> {
+    pub(crate) planner: FinitePlanner<'a>,
+    pub(crate) statement: FiniteStatement,
+}
+
 impl<'a> FinitePlanner<'a> {
+    pub(crate) fn planned(self, select: &Select) -> Checked<PlannedSelect<'a>> {
+        Ok(PlannedSelect { statement: self.statement(select)?, planner: self })
+    }
+
     pub(crate) fn new(definer: impl QuerySources + 'a, now_ms: i64) -> FinitePlanner<'a> {
         FinitePlanner { now: Operator::Constant(Value::Timestamp(now_ms)), ..FinitePlanner::of_view(definer) }
     }

@@ -6,7 +6,7 @@ use crate::budget::QueryBudget;
 use crate::error::Checked;
 use crate::expression::{SubqueryResult, SubqueryRows, SubqueryUse};
 use crate::finite::operators::{FiniteQuery, FiniteStatement, RowOperator};
-use crate::finite::plan::FinitePlanner;
+use crate::finite::plan::PlannedSelect;
 use crate::syntax::tree::Select;
 use crate::topology::Surroundings;
 use crate::types::row_bytes;
@@ -24,10 +24,10 @@ pub(crate) struct FiniteRun<'a> {
 
 impl FiniteRun<'_> {
     /// Begins anew if a record widens a column of an undeclared topic.
-    pub(crate) fn select(&self, planner: &FinitePlanner<'_>, select: &Select, out: &mut dyn ResultSink) -> Checked<()> {
+    pub(crate) fn select(&self, planned: PlannedSelect<'_>, select: &Select, out: &mut dyn ResultSink) -> Checked<()> {
+        let PlannedSelect { planner, mut statement } = planned;
         let mut out = ResumedResult::new(out);
         loop {
-            let statement = planner.statement(select)?;
             let doubts = RecordDoubts::of(planner.uses.map(RefCell::take).unwrap_or_default());
             let executor = RowExecutor {
                 records: self.records,
@@ -57,6 +57,7 @@ impl FiniteRun<'_> {
                 }
             }
             out.begin_anew();
+            statement = planner.statement(select)?;
         }
     }
 }

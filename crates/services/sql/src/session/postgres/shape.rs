@@ -53,8 +53,7 @@ impl SqlSession {
         };
         let snapshot = self.snapshot(statement, &mut shape)?;
         let uses = RefCell::default();
-        let columns =
-            self.finite_planner(self.definer(&snapshot.catalog), select, &uses)?.statement(select)?.query.columns;
+        let columns = self.finite_plan(self.definer(&snapshot.catalog), select, &uses)?.statement.query.columns;
         Ok(StatementShape { columns: Some(columns), parameters: uses.take().parameters })
     }
 }

@@ -5,17 +5,22 @@ use super::progress::ViewProgress;
 use crate::catalog::Relation;
 use crate::view::{PROGRESS_KEY, RowChange, StateRow, UnwrittenRows, ViewRows, ViewStore};
 use ottla_client::{
-    Committed, Delivery, GroupMember, NewRecord, Outcome, Record, Renewing, TopicPartition, partition_of_key,
+    Committed, Delivery, GroupMember, NewRecord, Outcome, PartitionChoice, Record, Renewing, TopicPartition,
+    partition_of_key,
 };
 use ottla_connector::{Done, Fault};
 use ottla_host::Monotonic;
 use ottla_streams::KeptRows;
+use ottla_wire::batch;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
 /// Records wait until they have so many bytes, and are then passed on together.
 const PORTION_BYTES: usize = 256 << 10;
+
+/// A read by key fetches and walks a whole batch of the result.
+const KEYED_BATCH_BYTES: usize = 32 << 10;
 
 const BUFFERED_BYTES_MAX: usize = 2 << 20;
 
@@ -36,6 +41,7 @@ pub(super) struct DurableStore {
     result_topic: String,
     /// The number at the view's creation, so that each key stays in its partition.
     result_partitions: i32,
+    result_batch_bytes: usize,
     /// The most bytes of a key and a value in the result.
     result_bytes_max: usize,
     /// Whether that limit was read in the open transaction.
@@ -94,6 +100,7 @@ impl DurableStore {
             group_offsets: BTreeMap::new(),
             result_topic: target.topic.clone(),
             result_partitions: target.partitions,
+            result_batch_bytes: if target.is_key_implicit { usize::MAX } else { KEYED_BATCH_BYTES },
             result_bytes_max: 0,
             is_limit_fresh: false,
             unsent: Vec::new(),
@@ -152,15 +159,26 @@ impl DurableStore {
     fn send_results(&mut self) -> Done {
         let bytes = std::mem::take(&mut self.unsent_bytes);
         let now_ms = self.cluster.now_ms();
+        let unsent = std::mem::take(&mut self.unsent);
+        if unsent.is_empty() {
+            return Ok(());
+        }
         self.cluster.stop.wait(async {
+            let Some(appender) = self.producer.appender().await? else { return Ok(()) };
+            let mut appender = appender.with_batches_of(self.result_batch_bytes);
             let mut rest = &bytes[..];
-            for (key_bytes, value_bytes) in std::mem::take(&mut self.unsent) {
+            for (key_bytes, value_bytes) in unsent {
                 let key = rest.split_off(..key_bytes).unwrap_or_default();
                 let value = value_bytes.and_then(|length| rest.split_off(..length));
                 let partition = partition_of_key(key, self.result_partitions).unwrap_or(0);
-                let record = NewRecord::to(&self.result_topic).partition(partition).key(key).value(value);
-                let delivery = self.producer.enqueue(record.timestamp(now_ms)).await?;
-                self.last_results.extend(delivery.map(|delivery| (partition, delivery)));
+                let record = batch::NewRecord { timestamp: now_ms, key: Some(key), value, headers: &[] };
+                match appender.append(&self.result_topic, PartitionChoice::Given(partition), record).await {
+                    Ok(delivery) => drop(self.last_results.insert(partition, delivery)),
+                    Err(error) => {
+                        self.producer.fail(error);
+                        break;
+                    }
+                }
             }
             self.buffered.add(bytes.len(), &self.producer).await;
             Done::Ok(())
@@ -170,13 +188,25 @@ impl DurableStore {
     /// Returns the delivery of the last change, or None if there is none or the transaction has failed.
     fn send_changes(&mut self, changes: &mut dyn Iterator<Item = RowChange<'_>>) -> Done<Option<Delivery>> {
         let now_ms = self.cluster.now_ms();
+        let mut changes = changes.peekable();
+        if changes.peek().is_none() {
+            return Ok(None);
+        }
+        self.last_commit = None;
         self.cluster.stop.wait(async {
             let mut last = None;
-            for (key, value) in changes {
-                self.last_commit = None;
-                let record = NewRecord::to(&self.changelog.topic).partition(0).key(key).value(value).timestamp(now_ms);
-                last = self.producer.enqueue(record).await?;
-                self.buffered.add(key.len() + value.map_or(0, <[u8]>::len), &self.producer).await;
+            while changes.peek().is_some() {
+                // A flush takes time, and an appender reads the clock only once.
+                let Some(mut appender) = self.producer.appender().await? else { return Ok(None) };
+                let mut bytes = 0;
+                while let Some((key, value)) = changes.next_if(|_| bytes < PORTION_BYTES) {
+                    bytes += key.len() + value.map_or(0, <[u8]>::len);
+                    let record = batch::NewRecord { timestamp: now_ms, key: Some(key), value, headers: &[] };
+                    let delivery = appender.append(&self.changelog.topic, PartitionChoice::Given(0), record).await;
+                    let Ok(delivery) = delivery.map_err(|error| self.producer.fail(error)) else { return Ok(None) };
+                    last = Some(delivery);
+                }
+                self.buffered.add(bytes, &self.producer).await;
             }
             Done::Ok(last)
         })
