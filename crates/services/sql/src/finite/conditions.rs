@@ -19,7 +19,7 @@ impl Expression {
     }
 
     /// Returns whether it never fails and is not volatile, so that no result depends on the rows for which it is computed.
-    pub(super) fn is_safe(&self) -> bool {
+    pub(crate) fn is_safe(&self) -> bool {
         let is_safe = match &self.operator {
             Operator::Constant(_)
             | Operator::Column(_)

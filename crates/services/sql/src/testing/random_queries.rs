@@ -159,6 +159,26 @@ impl QueryWriter {
         }
     }
 
+    /// Returns a join that confines a value of one side between two of the other side.
+    pub(super) fn band_join(&self) -> String {
+        let [(left, first), (right, second)] = [(); 2].map(|()| self.source(0));
+        let mut sources = [first, second];
+        sources.rotate_left(self.below(2));
+        let value = self.number(&sources[..1]);
+        let [lower, upper] = [(); 2].map(|()| self.number(&sources[1..]));
+        let band = match self.below(3) {
+            0 => format!("{value} {} {lower} AND {upper} + 0.5 > {value}", self.one_of(&[">", ">="])),
+            _ => format!("{value} BETWEEN {lower} AND {upper}"),
+        };
+        let further = format!(" AND {} = {}", self.column(&sources[..1]), self.column(&sources[1..]));
+        let kind = self.one_of(&["INNER", "INNER", "LEFT", "RIGHT", "FULL"]);
+        let [k, x, y] = [(); 3].map(|()| self.column(&sources));
+        format!(
+            "SELECT {k} AS k, {x} AS x, {y} AS y FROM {left} {kind} JOIN {right} ON {band}{}",
+            self.one_of(&["", &further])
+        )
+    }
+
     pub(super) fn query(&self, depth: usize) -> String {
         let (mut from, first) = self.source(depth);
         let mut sources = vec![first];

@@ -210,7 +210,11 @@ fn random_steps(random: &QueryWriter, view: &mut JudgedView<'_>) -> Result<bool,
 /// Returns whether the view of a seed has had rows, or else what is wrong with it. It passes over a query that lacks `words`.
 fn judge(seed: u64, words: &[&str]) -> Result<bool, String> {
     let random = QueryWriter::new(seed);
-    let text = if seed % 4 == 3 { random.grouped_join() } else { random.query(random.below(5).div_ceil(3)) };
+    let text = match seed % 16 {
+        3 | 7 | 11 | 15 => random.grouped_join(),
+        14 => random.band_join(),
+        _ => random.query(random.below(5).div_ceil(3)),
+    };
     if !words.iter().all(|word| text.contains(word)) {
         return Ok(false);
     }
@@ -249,12 +253,13 @@ fn random_view_equals_its_select_after_every_commit() {
 #[test]
 fn each_planted_bug_is_found() {
     // Only queries with these words are tried, which saves time.
-    let bugs: [(ViewBug, &[&str]); 18] = [
+    let bugs: [(ViewBug, &[&str]); 20] = [
         (ViewBug::OvertakenRow, &["FROM t AS OF NOW"]),
         (ViewBug::ForgottenDeletion, &["FROM t AS OF NOW"]),
         (ViewBug::LastingFailure, &["FROM t AS OF NOW", "6 /"]),
         (ViewBug::MissingPadding, &["LEFT JOIN t"]),
         (ViewBug::StalePartners, &["JOIN t"]),
+        (ViewBug::OpenBand, &["JOIN", "BETWEEN s"]),
         (ViewBug::IgnoredNullMember, &["NOT IN (SELECT"]),
         (ViewBug::LastingExclusion, &["EXCEPT SELECT k, x, y FROM t"]),
         (ViewBug::LateExpiry, &["NOW() - INTERVAL '3 seconds'"]),
@@ -262,6 +267,7 @@ fn each_planted_bug_is_found() {
         (ViewBug::RoundedSum, &["FROM t AS OF NOW", "1e18"]),
         (ViewBug::DroppedRunnerUp, &["FROM t AS OF NOW", "MIN("]),
         (ViewBug::DroppedLoser, &["FROM t AS OF NOW", "DISTINCT ON"]),
+        (ViewBug::PassingWinner, &["FROM a", "DISTINCT ON"]),
         (ViewBug::StaleRank, &["RANK()"]),
         (ViewBug::MergedDuplicates, &[]),
         (ViewBug::LostSpill, &[]),

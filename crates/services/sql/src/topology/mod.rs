@@ -23,7 +23,7 @@ pub(crate) use early_rows::EarlyRows;
 pub(crate) use framing::TargetFraming;
 pub(crate) use history::history_store;
 pub(crate) use null_groups::NullGroups;
-pub(crate) use row::{SqlRow, read_values, write_values};
+pub(crate) use row::{SqlRow, read_integers, read_values, write_values};
 pub(crate) use sink::{RecordWriter, WrittenRecord};
 pub use source::ColumnMasks;
 pub(crate) use source::{RecordReader, SourceRow};

@@ -95,6 +95,17 @@ pub(crate) fn read_values(bytes: &[u8]) -> Option<Vec<Value>> {
     reader.all(0).filter(|_| reader.0.is_empty())
 }
 
+/// Like [`read_values`] for so many integers, without an allocation.
+pub(crate) fn read_integers<const COUNT: usize>(bytes: &[u8]) -> Option<[i64; COUNT]> {
+    let mut reader = RowBytes(bytes);
+    let mut integers = [0; COUNT];
+    reader.number::<usize>().filter(|count| *count == COUNT)?;
+    for integer in &mut integers {
+        *integer = reader.value(0)?.as_i64()?;
+    }
+    reader.0.is_empty().then_some(integers)
+}
+
 pub(crate) fn write_values(values: &[Value], out: &mut Vec<u8>) {
     write_long(values.len() as i64, out);
     values.iter().for_each(|value| write(value, out));

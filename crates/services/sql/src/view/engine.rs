@@ -220,6 +220,7 @@ impl<S: ViewStore + 'static> ViewEngine<S> {
         if self.layout == ResultLayout::Derived && publication == Publication::Replacement {
             self.settle(is_caught_up, Publication::Nothing)?;
             self.each_operator(|operator, out| operator.withdraw_result(out))?;
+            self.rows.0.set(StateMap::DERIVED.prefix(), Some(&[]))?;
             self.each_operator(|operator, out| operator.emit_result(out))?;
         }
         self.each_operator(|operator, out| operator.flush(StepEnd { is_caught_up, publication }, out))

@@ -12,6 +12,8 @@ pub(crate) enum ViewBug {
     MissingPadding,
     /// A join meets the rows that a key had earlier in the step.
     StalePartners,
+    /// A join leaves out the rows at the upper bound of its band.
+    OpenBand,
     /// A group stays when its last row leaves.
     EmptyGroup,
     /// A sum of doubles is rounded after each row.
@@ -20,6 +22,8 @@ pub(crate) enum ViewBug {
     DroppedRunnerUp,
     /// `LIMIT` keeps only the winners of rows that can be retracted.
     DroppedLoser,
+    /// The best row of a partition retracts a winner that was never passed on.
+    PassingWinner,
     /// A null in a subquery does not reach the rows that look for another value.
     IgnoredNullMember,
     /// `OVER` does not retract the rows that a change has moved.

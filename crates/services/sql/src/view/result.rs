@@ -25,7 +25,7 @@ pub(super) enum ResultLayout {
     Copied,
     /// Like `Copied`, but no row ever leaves. So a row need not wait in the state for the end of a backlog.
     Growing,
-    /// The rows follow from groups, and a copy would double the state. It has only the records that it has yet to replace.
+    /// The rows follow from the entries of an operator, and a copy would double the state. It has only the records that it has yet to replace.
     Derived,
 }
 
@@ -76,6 +76,14 @@ fn outcome(changes: &[u8]) -> Done<(bool, Option<Vec<u8>>)> {
         }
     }
     Ok((had_value, remaining))
+}
+
+fn copy_key(digest: [u8; 16], copy: i64) -> Vec<Value> {
+    let mut key = String::with_capacity(3 * digest.len());
+    HEXLOWER.encode_append(&digest, &mut key);
+    key.push('-');
+    key += itoa::Buffer::new().format(if ViewBug::MergedDuplicates.is_planted() { 0 } else { copy });
+    vec![Value::String(key)]
 }
 
 fn as_fault(error: CodecError) -> Fault {
@@ -171,15 +179,41 @@ impl ResultRows {
         Ok(())
     }
 
+    /// Publishes the first copy of a row of a growing result, and returns false for each other change.
+    ///
+    /// Nearly all rows have one copy. Its published record stands for its count, which halves the records of the changelog.
+    fn note_first_copy(&mut self, digest: [u8; 16], row: &SqlRow, weight: i64, out: &mut Downstream<'_>) -> Done<bool> {
+        let Ok(record) =
+            self.writer.write_in(&SqlRow::Values(copy_key(digest, 0)), row, std::mem::take(&mut self.spare))
+        else {
+            return Ok(false);
+        };
+        let [key, value] = [&record.key.bytes, &record.value].map(|bytes| bytes.as_deref().unwrap_or_default());
+        let counted = || StateMap::DUPLICATES.key(&[&digest]);
+        let is_published = out.state.get(&published_key(key))?.is_some();
+        if is_published && out.state.count(&counted())? == 0 {
+            out.state.add_count(&counted(), 1)?;
+        }
+        // An earlier copy that has failed has a count, and no record.
+        let is_first = !is_published && weight == 1 && out.state.get(StateMap::FAILURES.prefix())?.is_none();
+        let bytes = key.len() + value.len();
+        let is_taken =
+            is_first && value.len() <= VALUE_BYTES_MAX && bytes <= out.state.store.record_bytes_max(bytes)?;
+        if is_taken {
+            publish_copied(key, Some(value), out.state)?;
+        }
+        self.spare = record;
+        Ok(is_taken)
+    }
+
     /// The last copies leave first, so the others keep their keys.
     fn note_copies(&mut self, digest: [u8; 16], row: &SqlRow, weight: i64, out: &mut Downstream<'_>) -> Done {
+        if self.is_growing(out.state)? && self.note_first_copy(digest, row, weight, out)? {
+            return Ok(());
+        }
         let before = out.state.add_count(&StateMap::DUPLICATES.key(&[&digest]), weight)?;
         for copy in before.min(before + weight)..before.max(before + weight) {
-            let mut key = String::with_capacity(3 * digest.len());
-            HEXLOWER.encode_append(&digest, &mut key);
-            key.push('-');
-            key += itoa::Buffer::new().format(if ViewBug::MergedDuplicates.is_planted() { 0 } else { copy });
-            self.note(vec![Value::String(key)], row, weight.signum(), out)?;
+            self.note(copy_key(digest, copy), row, weight.signum(), out)?;
             if self.unpublished.bytes() > out.state.held_bytes_max() {
                 self.unpublished.store(out.state)?;
             }

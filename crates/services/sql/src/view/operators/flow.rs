@@ -196,6 +196,11 @@ impl Downstream<'_> {
         count_failure(why, weight, self.state)
     }
 
+    /// Returns whether the operator that holds the result has passed its rows on.
+    pub(super) fn has_derived_result(&mut self) -> Done<bool> {
+        Ok(self.state.get(StateMap::DERIVED.prefix())?.is_some())
+    }
+
     pub(super) fn evaluation(&self) -> EvaluationRules<'static> {
         EvaluationRules { is_lenient: self.rules.surroundings.is_lenient, budget: None }
     }

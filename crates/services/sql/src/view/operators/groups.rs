@@ -6,7 +6,7 @@
 use super::aggregates::{Accumulator, ViewAggregate};
 use super::flow::{Downstream, StepEnd, ViewOperator, too_many_rows};
 use super::partials::PartialGroup;
-use super::touched::{GroupDescription, GroupTotals, TouchedGroups};
+use super::touched::{GroupDescription, GroupTotals, StoredGroup, TouchedGroups};
 use crate::expression::Expression;
 use crate::finite::{rollup_levels, subtotal_keys};
 use crate::plan::Grouping;
@@ -123,7 +123,7 @@ impl GroupOperator {
     /// Reads the group with the present name, and returns its position.
     fn touch(&mut self, key: &[Value], input: GroupInput<'_>, out: &mut Downstream<'_>) -> Done<usize> {
         let GroupOperator { rule, touched, name, bytes, read, .. } = self;
-        let stored = out.state.values(&rule.map.key(&[name]))?;
+        let (stored, handle) = out.state.values_and_handle(&rule.map.key(&[name]))?;
         *bytes += GROUP_BYTES + name.len() + ACCUMULATOR_BYTES * rule.aggregates.len();
         *bytes += stored.as_deref().map_or_else(|| row_bytes(key) + input.operands.map_or(0, row_bytes), row_bytes);
         let is_stored = stored.is_some();
@@ -133,7 +133,7 @@ impl GroupOperator {
             group.shown = rule.results(&group.key, &GroupTotals { name, rows: &mut rows, accumulators: read }, out)?;
             *bytes += group.shown.size();
         }
-        Ok(touched.insert(name, rows, group, read))
+        Ok(touched.insert(name, rows, StoredGroup { group, handle }, read))
     }
 
     /// Computes the keys and the operands of a change. Returns the first failure, whose value is null.
@@ -166,7 +166,7 @@ impl GroupRule {
 
     /// Returns whether the later operators have the rows of the groups.
     fn passes_on(&self, out: &mut Downstream<'_>) -> Done<bool> {
-        Ok(!self.role.holds_result() || out.state.get(StateMap::DERIVED.prefix())?.is_some())
+        Ok(!self.role.holds_result() || out.has_derived_result()?)
     }
 
     fn add(&self, totals: GroupTotals<'_>, input: GroupInput<'_>, out: &mut Downstream<'_>) -> Done {
@@ -226,7 +226,7 @@ impl GroupRule {
 
     fn settle(
         &self,
-        group: GroupDescription,
+        StoredGroup { group, handle }: StoredGroup,
         totals: &mut GroupTotals<'_>,
         passes_on: bool,
         out: &mut Downstream<'_>,
@@ -241,7 +241,7 @@ impl GroupRule {
         }
         let entry = [Value::Struct(key), Value::Int64(*totals.rows), stored].into_iter();
         let entry = Vec::from_iter(entry.chain(totals.accumulators.iter_mut().map(Accumulator::take_stored)));
-        out.state.set_values(&self.map.key(&[totals.name]), exists.then_some(&entry))
+        out.state.set_values_at(handle, || self.map.key(&[totals.name]), exists.then_some(&entry))
     }
 
     /// Passes on the row of each group in the state.
@@ -319,11 +319,7 @@ impl ViewOperator for GroupOperator {
     }
 
     fn emit_result(&mut self, out: &mut Downstream<'_>) -> Done {
-        if !self.rule.role.holds_result() {
-            return Ok(());
-        }
-        out.state.set(StateMap::DERIVED.prefix(), Some(&[]))?;
-        self.rule.emit_all(1, out)
+        if self.rule.role.holds_result() { self.rule.emit_all(1, out) } else { Ok(()) }
     }
 
     fn held_bytes(&self) -> usize {

@@ -2,6 +2,7 @@
 //!
 //! The rows that a change has met stay decoded until the step ends or their own side changes, so a frequent key is read once.
 
+use super::bands::JoinBand;
 use super::flow::{Downstream, StepEnd, ViewOperator, too_many_rows};
 use crate::expression::meets;
 use crate::finite::HashJoin;
@@ -23,6 +24,7 @@ pub(in crate::view) struct JoinOperator {
 
 struct JoinRule {
     join: HashJoin,
+    band: Option<JoinBand>,
     map: StateMap,
     keeps_order: bool,
 }
@@ -36,8 +38,13 @@ struct JoinProbe {
 }
 
 impl JoinOperator {
-    pub(in crate::view) fn new(join: HashJoin, map: StateMap, keeps_order: bool) -> JoinOperator {
-        JoinOperator { rule: JoinRule { join, map, keeps_order }, decoded: Default::default(), bytes: 0 }
+    pub(in crate::view) fn new(
+        join: HashJoin,
+        band: Option<JoinBand>,
+        map: StateMap,
+        keeps_order: bool,
+    ) -> JoinOperator {
+        JoinOperator { rule: JoinRule { join, band, map, keeps_order }, decoded: Default::default(), bytes: 0 }
     }
 
     /// Has a change meet the rows in the state, and keeps those unless they are too many.
@@ -72,10 +79,16 @@ impl ViewOperator for JoinOperator {
         if !ViewBug::StalePartners.is_planted() {
             self.decoded[side].remove(&key);
         }
-        let mut probe = JoinProbe { side, own: self.rule.bag(side, &key).entry(&[], change), pair: Vec::new() };
-        match self.decoded[1 - side].get_mut(&key) {
-            Some(others) => others.iter_mut().try_for_each(|other| self.rule.meet(&mut probe, other, out))?,
-            None => self.meet_stored(key, &mut probe, out)?,
+        let (sort, range) = match &self.rule.band {
+            Some(band) if band.side == side => (band.sort_key(&change.values, out)?, None),
+            Some(band) => (Vec::new(), band.range(&change.values, out)),
+            None => (Vec::new(), None),
+        };
+        let mut probe = JoinProbe { side, own: self.rule.bag(side, &key).entry(&sort, change), pair: Vec::new() };
+        match (self.decoded[1 - side].get_mut(&key), range) {
+            (Some(others), _) => others.iter_mut().try_for_each(|other| self.rule.meet(&mut probe, other, out))?,
+            (None, Some(range)) => self.rule.meet_between(&key, &range, &mut probe, out)?,
+            (None, None) => self.meet_stored(key, &mut probe, out)?,
         }
         let mut own = probe.own;
         if own.partners == 0 {
@@ -99,6 +112,25 @@ impl ViewOperator for JoinOperator {
 impl JoinRule {
     fn bag(&self, side: usize, key: &[u8]) -> RowBag {
         RowBag(self.map.part(side as u8).key(&[key]))
+    }
+
+    fn meet_between(
+        &self,
+        key: &[u8],
+        [lower, upper]: &[Vec<u8>; 2],
+        probe: &mut JoinProbe,
+        out: &mut Downstream<'_>,
+    ) -> Done {
+        let bag = self.bag(1 - probe.side, key);
+        let mut others = bag.from(lower);
+        let is_within = |other: &BagEntry| {
+            other.sort_key(&bag) <= upper.as_slice()
+                && !(ViewBug::OpenBand.is_planted() && other.sort_key(&bag) == upper)
+        };
+        while let Some(mut other) = others.next(out.state)?.filter(is_within) {
+            self.meet(probe, &mut other, out)?;
+        }
+        Ok(())
     }
 
     fn meets(&self, probe: &mut JoinProbe, other: &mut WeightedRow, out: &Downstream<'_>) -> Computed<bool> {
@@ -164,10 +196,10 @@ impl JoinRule {
         let mut order = Vec::new();
         for (row, width) in rows.into_iter().zip(self.join.widths) {
             let end = values.len() + width;
-            values.extend(row.iter().flat_map(|row| row.values.iter().cloned()));
+            values.extend_from_slice(row.map_or(&[], |row| &row.values));
             values.resize(end, Value::Null);
             order.extend(self.keeps_order.then_some(u8::from(row.is_none())));
-            order.extend(row.iter().flat_map(|row| &row.order));
+            order.extend_from_slice(row.map_or(&[], |row| &row.order));
         }
         WeightedRow { values, order, weight }
     }

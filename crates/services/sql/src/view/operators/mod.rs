@@ -3,6 +3,8 @@
 //! An operator retracts only rows that it has passed on, exactly as it passed them. So no row ever has fewer than 0 copies.
 
 mod aggregates;
+mod bands;
+mod best;
 mod changes;
 mod clock;
 mod exact_sum;
@@ -19,6 +21,8 @@ mod top;
 mod touched;
 
 pub(super) use aggregates::ViewAggregate;
+pub(super) use bands::JoinBand;
+pub(super) use best::BestRowOperator;
 pub(super) use changes::ChangeScan;
 pub(super) use clock::{ClockOperator, ClockWatch};
 pub(super) use flow::{Downstream, KeyedScan, OperatorNode, StepEnd, StepRules, ViewOperator, count_failure, run_at};

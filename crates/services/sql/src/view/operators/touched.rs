@@ -1,6 +1,7 @@
 //! The groups that a step has changed. Their names and accumulators lie side by side, because each record reads those of one group.
 
 use super::aggregates::Accumulator;
+use crate::view::state::RowHandle;
 use foldhash::fast::RandomState;
 use hashbrown::HashTable;
 use ottla_connector::Value;
@@ -17,7 +18,7 @@ pub(super) struct TouchedGroups {
     counted: Vec<CountedGroup>,
     /// As many for each group.
     accumulators: Vec<Accumulator>,
-    described: Vec<GroupDescription>,
+    described: Vec<StoredGroup>,
 }
 
 struct CountedGroup {
@@ -31,6 +32,11 @@ pub(super) struct GroupDescription {
     pub(super) key: Vec<Value>,
     /// A struct with the results that were passed on, or the reason for which they failed. It is null for a new group.
     pub(super) shown: Value,
+}
+
+pub(super) struct StoredGroup {
+    pub(super) group: GroupDescription,
+    pub(super) handle: RowHandle,
 }
 
 /// What the rows of a group change.
@@ -51,7 +57,7 @@ impl TouchedGroups {
         &mut self,
         name: &[u8],
         rows: i64,
-        group: GroupDescription,
+        group: StoredGroup,
         accumulators: &mut Vec<Accumulator>,
     ) -> usize {
         let position = self.counted.len();
@@ -79,7 +85,7 @@ impl TouchedGroups {
     pub(super) fn drain<E>(
         &mut self,
         width: usize,
-        mut take: impl FnMut(GroupDescription, GroupTotals<'_>) -> Result<(), E>,
+        mut take: impl FnMut(StoredGroup, GroupTotals<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut described = std::mem::take(&mut self.described);
         let taken = described.drain(..).enumerate().try_for_each(|(at, group)| take(group, self.totals(at, width)));

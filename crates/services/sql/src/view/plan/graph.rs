@@ -48,8 +48,8 @@ impl<'a> OperatorGraph<'a> {
         OperatorGraph { subqueries, ..OperatorGraph::new(&[]) }
     }
 
-    /// Lets the groups behind the last operator stand for the published rows, if no operator with state lies between.
-    pub(super) fn mark_last_groups(&mut self, mut node: usize) {
+    /// Lets the groups or the best rows behind the last operator stand for the published rows, if no operator with state lies between.
+    pub(super) fn mark_result_holder(&mut self, mut node: usize) {
         loop {
             let PlanNode { operator, inputs } = &mut self.nodes[node];
             match operator {
@@ -60,6 +60,7 @@ impl<'a> OperatorGraph<'a> {
                     role.output = GroupOutput::ViewResult;
                     return;
                 }
+                PlanOperator::BestRow { holds_result, .. } => return *holds_result = true,
                 _ => return,
             }
         }

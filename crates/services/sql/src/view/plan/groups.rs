@@ -149,7 +149,8 @@ fn eager_columns(join: &HashJoin, side: usize, above: &GroupRequest) -> Option<K
     let has_exact_keys = join.keys[side].iter().all(|key| key.find(&|part| part.of.has_times()).is_none());
     let is_separable = above.aggregates.iter().all(|call| call.is_within(own))
         && above.keys.iter().all(|key| key.is_within(own) || key.is_within(other))
-        && join.conditions.iter().all(|test| test.is_within(other));
+        // A condition that fails would count a partial group as one failed row.
+        && join.conditions.iter().all(|test| test.is_within(other) && test.is_safe());
     // A row of nulls in place of a partner would have no partial group.
     if join.keeps(1 - side) || !has_exact_keys || !is_separable {
         return None;

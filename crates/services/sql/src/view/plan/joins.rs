@@ -8,6 +8,7 @@ use crate::error::Checked;
 use crate::expression::Expression;
 use crate::finite::{HashJoin, RowOperator, RowStep};
 use crate::syntax::tree::JoinKind;
+use crate::view::operators::JoinBand;
 
 impl<'a> OperatorGraph<'a> {
     pub(super) fn join(
@@ -60,14 +61,18 @@ impl<'a> OperatorGraph<'a> {
         self.with_inputs(left.clone(), join.conditions.iter_mut().collect(), plan_rows)?;
         self.keep(left);
         self.keep(right);
-        let label = if join.keys[0].is_empty() {
-            "join each pair: keeps both sides; each change reads the whole other side"
-        } else {
-            "join by equal values: keeps both sides"
+        let band = JoinBand::of(&join).filter(|_| self.is_optimizing);
+        let label = match (join.keys[0].is_empty(), &band) {
+            (true, None) => "join each pair: keeps both sides; each change reads the whole other side",
+            (true, Some(_)) => {
+                "join by a range: keeps both sides; each change of the confined side reads the whole other side"
+            }
+            (false, None) => "join by equal values: keeps both sides",
+            (false, Some(_)) => "join by equal values and a range: keeps both sides",
         };
         let keys = UniqueKeys::of_join([&left.keys, &right.keys], &join);
         let retracts = left.retracts || right.retracts || join.kind != JoinKind::Inner;
-        let node = self.add(PlanOperator::Join { join, keeps_order }, &[left, right], label)?;
+        let node = self.add(PlanOperator::Join { join, band, keeps_order }, &[left, right], label)?;
         Ok(PlannedRows {
             node,
             width: left.width + right.width,

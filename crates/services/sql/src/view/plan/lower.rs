@@ -26,7 +26,7 @@ impl StoredPlan {
     fn lowered(statement: &FiniteStatement, mut graph: OperatorGraph<'_>) -> Checked<StoredPlan> {
         let rows = graph.rows(&statement.query.rows, false)?;
         if graph.is_optimizing {
-            graph.mark_last_groups(rows.node);
+            graph.mark_result_holder(rows.node);
         }
         if graph.nodes.iter().all(|node| node.operator.topic().is_none()) {
             return Err(SqlError::new("a view must read a stream, a table or a topic"));

@@ -11,9 +11,9 @@ use crate::finite::RowStep;
 use crate::plan::Grouping;
 use crate::types::TimeRules;
 use crate::view::operators::{
-    ChangeScan, ClockOperator, ClockWatch, GroupOperator, JoinOperator, LookupOperator, OneRow, OperatorNode,
-    OverOperator, SetOperation, StatelessStep, StreamScan, TableScan, TopOperator, UnionAll, ViewAggregate, ViewClock,
-    ViewOperator,
+    BestRowOperator, ChangeScan, ClockOperator, ClockWatch, GroupOperator, JoinOperator, LookupOperator, OneRow,
+    OperatorNode, OverOperator, SetOperation, StatelessStep, StreamScan, TableScan, TopOperator, UnionAll,
+    ViewAggregate, ViewClock, ViewOperator,
 };
 use crate::view::result::ResultLayout;
 use crate::view::state::StateMap;
@@ -43,11 +43,9 @@ impl ViewPlan {
         let mut nodes: Vec<OperatorNode> = Vec::new();
         let mut scans: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         let mut captured_topics: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-        let holds_result =
-            |node: &PlanNode| matches!(node.operator, PlanOperator::Group { role, .. } if role.holds_result());
         let layout = match only_grows {
             true => ResultLayout::Growing,
-            false if planned.iter().any(holds_result) => ResultLayout::Derived,
+            false if planned.iter().any(|node| node.operator.holds_result()) => ResultLayout::Derived,
             false => ResultLayout::Copied,
         };
         let used = Vec::from_iter((0..planned.len()).map(|position| fields_used_behind(&planned, position)));
@@ -121,7 +119,7 @@ fn running(
         PlanOperator::Explode { arrays, keeps_order } => {
             Box::new(StatelessStep { step: RowStep::Explode(arrays), keeps_order })
         }
-        PlanOperator::Join { join, keeps_order } => Box::new(JoinOperator::new(join, map, keeps_order)),
+        PlanOperator::Join { join, band, keeps_order } => Box::new(JoinOperator::new(join, band, map, keeps_order)),
         PlanOperator::UnionAll { keeps_order } => Box::new(UnionAll { keeps_order }),
         PlanOperator::SetOperation { operators, types, keeps_order } => {
             Box::new(SetOperation { operators, types: types.into(), map, keeps_order })
@@ -134,6 +132,7 @@ fn running(
             Box::new(OverOperator::new(calls, partition_keys, map, keeps_order))
         }
         PlanOperator::Top(rule) => Box::new(TopOperator::new(rule, map)),
+        PlanOperator::BestRow { rule, holds_result } => Box::new(BestRowOperator::new(rule, holds_result, map)),
         PlanOperator::Lookup { usage, keys, operands } => {
             Box::new(LookupOperator::new(SubqueryResult::new(usage, Span::default(), keys), operands, map))
         }

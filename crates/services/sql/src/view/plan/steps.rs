@@ -182,7 +182,10 @@ impl StepPlanner<'_, '_> {
         let width = rows.width + usize::from(rule.is_numbered);
         let retracts = rows.retracts || !rule.takes_any;
         let rule = TopRule { retracts: rows.retracts, keeps_order: self.wants_order, ..rule };
-        let node = self.graph.add(PlanOperator::Top(rule), &[rows], label)?;
+        let is_best_row = self.graph.is_optimizing && rule.wanted == (0..1) && !rule.retracts && !rule.takes_any;
+        let operator =
+            if is_best_row { PlanOperator::BestRow { rule, holds_result: false } } else { PlanOperator::Top(rule) };
+        let node = self.graph.add(operator, &[rows], label)?;
         Ok(PlannedRows { node, width, retracts, growing: Default::default(), keys })
     }
 }

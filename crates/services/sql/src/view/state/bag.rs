@@ -7,7 +7,7 @@ use super::cursor::StateCursor;
 use super::keys::{INLINE_BYTES_MAX, digest};
 use super::rows::{ViewState, damaged};
 use super::store::StateRow;
-use crate::topology::{read_values, write_values};
+use crate::topology::{read_integers, read_values, write_values};
 use crate::types::row_bytes;
 use ottla_connector::{Done, Value};
 
@@ -142,8 +142,7 @@ impl BagEntry {
 /// Returns the numbers at the start of a value, and the rest. The first byte is their length.
 fn header(value: &[u8]) -> Option<([i64; 4], &[u8])> {
     let (numbers, rest) = value.split_at_checked((*value.first()?).into())?;
-    let numbers: [Value; 4] = read_values(numbers.get(1..)?)?.try_into().ok()?;
-    Some((numbers.map(|number| number.as_i64().unwrap_or_default()), rest))
+    Some((read_integers(numbers.get(1..)?)?, rest))
 }
 
 impl BagCursor {

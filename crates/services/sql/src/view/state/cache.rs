@@ -5,6 +5,7 @@
 //! rows with that prefix, and the files need not be read.
 
 use super::keys::StateMap;
+use super::row_bytes::CachedBytes;
 use super::sorting::sorted_by_key;
 use foldhash::fast::RandomState;
 use foldhash::{HashMap, HashSet};
@@ -13,8 +14,8 @@ use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 use std::ops::{Bound, Range};
 
-/// The memory of a row beside its bytes: its [`CachedRow`], its part of the hash table, and the rounding of its allocation.
-const ROW_BYTES: usize = 48;
+/// The memory of a row beside its own allocation: its [`CachedRow`], and its part of the hash table.
+const ROW_BYTES: usize = 64;
 
 /// The memory of a key in a set or in a sorted map, beside its bytes.
 const KEY_BYTES: usize = 56;
@@ -32,7 +33,8 @@ pub(super) struct CacheSlot(u32);
 #[derive(Default)]
 pub(super) struct RowCache {
     rows: Vec<CachedRow>,
-    slots: HashTable<CacheSlot>,
+    /// Each has the hash of its key, so that the table grows without reading the rows.
+    slots: HashTable<(u32, CacheSlot)>,
     hasher: RandomState,
     /// Each row that has changed since the last commit, as it was then.
     committed: Vec<CommittedRow>,
@@ -54,8 +56,7 @@ pub(crate) struct UnwrittenRows<'a> {
 
 struct CachedRow {
     /// The key, and then the value.
-    bytes: Box<[u8]>,
-    hash: u32,
+    bytes: CachedBytes,
     key_bytes: u16,
     flags: u8,
 }
@@ -128,7 +129,7 @@ impl RowCache {
 
     pub(super) fn find(&self, key: &[u8]) -> Option<CacheSlot> {
         let hash = self.hasher.hash_one(key) as u32;
-        self.slots.find(spread(hash), |slot| self.row(*slot).key() == key).copied()
+        self.slots.find(spread(hash), |(own, slot)| *own == hash && self.row(*slot).key() == key).map(|(_, slot)| *slot)
     }
 
     pub(super) fn value(&self, slot: CacheSlot) -> Option<&[u8]> {
@@ -140,13 +141,12 @@ impl RowCache {
         let slot = CacheSlot(self.rows.len().try_into().ok()?);
         let row = CachedRow {
             key_bytes: key.len().try_into().ok()?,
-            bytes: [key, value.unwrap_or_default()].concat().into(),
-            hash: self.hasher.hash_one(key) as u32,
+            bytes: CachedBytes::of(key, value.unwrap_or_default()),
             flags: if value.is_some() { HAS_VALUE | IS_IN_FILES } else { 0 },
         };
-        self.bytes += ROW_BYTES + row.bytes.len();
-        let rows = &self.rows;
-        self.slots.insert_unique(spread(row.hash), slot, |slot| spread(rows[slot.0 as usize].hash));
+        self.bytes += ROW_BYTES + row.bytes.allocated();
+        let hash = self.hasher.hash_one(key) as u32;
+        self.slots.insert_unique(spread(hash), (hash, slot), |(hash, _)| spread(*hash));
         self.rows.push(row);
         if value.is_some() {
             self.update_order(slot);
@@ -179,14 +179,9 @@ impl RowCache {
 
     fn replace(&mut self, slot: CacheSlot, value: Option<&[u8]>) {
         let row = &mut self.rows[slot.0 as usize];
-        let bytes = value.unwrap_or_default();
-        let former = &mut row.bytes[row.key_bytes.into()..];
-        if former.len() == bytes.len() {
-            former.copy_from_slice(bytes);
-        } else {
-            self.bytes = self.bytes + bytes.len() - former.len();
-            row.bytes = [row.key(), bytes].concat().into();
-        }
+        self.bytes -= row.bytes.allocated();
+        row.bytes.replace_from(row.key_bytes.into(), value.unwrap_or_default());
+        self.bytes += row.bytes.allocated();
         if row.is(HAS_VALUE) != value.is_some() {
             row.flags ^= HAS_VALUE;
             self.update_order(slot);

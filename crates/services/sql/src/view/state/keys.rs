@@ -10,7 +10,7 @@ use ottla_connector::data::Decimal;
 use sha2::{Digest, Sha256};
 
 /// Longer values stand in a key as their digest.
-pub(super) const INLINE_BYTES_MAX: usize = 256;
+pub(in crate::view) const INLINE_BYTES_MAX: usize = 256;
 
 /// The first byte of each kind of value. An integer adds or subtracts the number of its bytes.
 const END: u8 = 0;
@@ -37,7 +37,7 @@ impl StateMap {
     pub(in crate::view) const FOUND_IN_TOPIC: StateMap = StateMap([0, 0, 5]);
     /// The keys of the result whose records are too large for the topic, each with the reason under which it is counted.
     pub(in crate::view) const OVERSIZED: StateMap = StateMap([0, 0, 6]);
-    /// The bare prefix is set once the groups that hold the result have passed their rows on. They then stand for the published rows.
+    /// The bare prefix is set once the operator that holds the result has passed its rows on. Its entries then stand for the published rows.
     pub(in crate::view) const DERIVED: StateMap = StateMap([0, 0, 7]);
     /// The bare prefix is set while the topic of a result that only grows has no row of an earlier computation.
     pub(in crate::view) const GROWING: StateMap = StateMap([0, 0, 8]);
@@ -190,8 +190,14 @@ fn write_decimal(number: &Decimal, out: &mut Vec<u8>) {
 fn write_integer(is_negative: bool, magnitude: &[u8], out: &mut Vec<u8>) {
     let length = magnitude.len().min(SHORT_BYTES_MAX + 1) as u8;
     out.push(if is_negative { INTEGER - length } else { INTEGER + length });
-    let long_length = (magnitude.len() > SHORT_BYTES_MAX).then(|| (magnitude.len() as u32).to_be_bytes());
-    out.extend(long_length.iter().flatten().chain(magnitude).map(|byte| if is_negative { !byte } else { *byte }));
+    let start = out.len();
+    if magnitude.len() > SHORT_BYTES_MAX {
+        out.extend((magnitude.len() as u32).to_be_bytes());
+    }
+    out.extend_from_slice(magnitude);
+    if is_negative {
+        out[start..].iter_mut().for_each(|byte| *byte = !*byte);
+    }
 }
 
 #[cfg(test)]

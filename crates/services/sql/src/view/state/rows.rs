@@ -3,7 +3,7 @@
 use super::cache::{CacheSlot, RowCache};
 use super::keys::StateMap;
 use super::store::{StateRow, ViewStore};
-use crate::topology::{read_values, write_values};
+use crate::topology::{read_integers, read_values, write_values};
 use crate::view::planted::ViewBug;
 use foldhash::HashSet;
 use ottla_connector::{Done, Fault, Value};
@@ -17,6 +17,8 @@ const KEPT_PARTS: usize = 6;
 
 pub(in crate::view) struct ViewState<S: ?Sized = dyn ViewStore> {
     cache: RowCache,
+    /// How often the cache has been emptied.
+    generation: u32,
     /// The maps of which the files have been found to have rows, since the cache was emptied.
     in_files: HashSet<StateMap>,
     /// One of [`PARTS`]. It changes with the memory of the other views that share the budget.
@@ -28,9 +30,20 @@ pub(in crate::view) struct ViewState<S: ?Sized = dyn ViewStore> {
     pub(in crate::view) store: S,
 }
 
+/// Finds a row again without its key, unless the cache has been emptied since. Each lookup of a key waits for the memory.
+#[derive(Clone, Copy)]
+pub(in crate::view) struct RowHandle {
+    slot: CacheSlot,
+    generation: u32,
+}
+
 /// Returns the fault for a state that this plan cannot have written.
 pub(in crate::view) fn damaged() -> Fault {
     Fault::stuck("its state does not fit its query; REFRESH MATERIALIZED VIEW computes it again")
+}
+
+fn count_in(value: Option<&[u8]>) -> Done<i64> {
+    value.map_or(Some([0]), read_integers).map(|[count]| count).ok_or_else(damaged)
 }
 
 /// Returns the first key behind all keys with a prefix.
@@ -45,6 +58,7 @@ impl<S: ViewStore> ViewState<S> {
     pub(in crate::view) fn new(store: S) -> ViewState<S> {
         ViewState {
             cache: RowCache::default(),
+            generation: 0,
             in_files: HashSet::default(),
             part_bytes: store.bytes_max(0) / PARTS,
             reported_bytes: 0,
@@ -117,26 +131,48 @@ impl<S: ViewStore + ?Sized> ViewState<S> {
     }
 
     pub(in crate::view) fn values(&mut self, key: &[u8]) -> Done<Option<Vec<Value>>> {
-        self.get(key)?.map(|bytes| read_values(bytes).ok_or_else(damaged)).transpose()
+        Ok(self.values_and_handle(key)?.0)
     }
 
-    pub(in crate::view) fn set_values(&mut self, key: &[u8], values: Option<&[Value]>) -> Done {
+    pub(in crate::view) fn values_and_handle(&mut self, key: &[u8]) -> Done<(Option<Vec<Value>>, RowHandle)> {
         let slot = self.slot(key)?;
-        self.encoded.clear();
-        values.into_iter().for_each(|values| write_values(values, &mut self.encoded));
-        self.cache.set(slot, values.map(|_| &self.encoded[..]));
+        let values = self.cache.value(slot).map(|bytes| read_values(bytes).ok_or_else(damaged)).transpose()?;
+        Ok((values, RowHandle { slot, generation: self.generation }))
+    }
+
+    /// Like [`ViewState::set_values`]. `key` returns that of the handle.
+    pub(in crate::view) fn set_values_at(
+        &mut self,
+        handle: RowHandle,
+        key: impl FnOnce() -> Vec<u8>,
+        values: Option<&[Value]>,
+    ) -> Done {
+        self.make_room_for(0)?;
+        let slot = if handle.generation == self.generation { handle.slot } else { self.slot(&key())? };
+        self.encode(slot, values);
         Ok(())
     }
 
+    pub(in crate::view) fn set_values(&mut self, key: &[u8], values: Option<&[Value]>) -> Done {
+        self.slot(key).map(|slot| self.encode(slot, values))
+    }
+
+    fn encode(&mut self, slot: CacheSlot, values: Option<&[Value]>) {
+        self.encoded.clear();
+        values.into_iter().for_each(|values| write_values(values, &mut self.encoded));
+        self.cache.set(slot, values.map(|_| &self.encoded[..]));
+    }
+
     pub(in crate::view) fn count(&mut self, key: &[u8]) -> Done<i64> {
-        self.values(key)?.map_or(Ok(0), |values| values.first().and_then(Value::as_i64).ok_or_else(damaged))
+        count_in(self.get(key)?)
     }
 
     /// Adds to the count of a key, and returns the count before. A count of 0 takes no room.
     pub(in crate::view) fn add_count(&mut self, key: &[u8], weight: i64) -> Done<i64> {
-        let before = self.count(key)?;
+        let slot = self.slot(key)?;
+        let before = count_in(self.cache.value(slot))?;
         let count = before.checked_add(weight).filter(|count| *count >= 0).ok_or_else(damaged)?;
-        self.set_values(key, (count > 0).then_some(&[Value::Int64(count)]))?;
+        self.encode(slot, (count > 0).then_some(&[Value::Int64(count)]));
         Ok(before)
     }
 
@@ -195,6 +231,7 @@ impl<S: ViewStore + ?Sized> ViewState<S> {
             self.write_files()?;
         }
         self.cache = RowCache::default();
+        self.generation = self.generation.wrapping_add(1);
         self.in_files.clear();
         self.report_memory();
         Ok(())

@@ -7,7 +7,7 @@ use crate::finite::HashJoin;
 use crate::plan::{OutputColumn, PlannedSource};
 use crate::syntax::tree::{SetOperator, SortOrder};
 use crate::types::{SqlType, TimeRules};
-use crate::view::operators::{ClockWatch, GroupRole, TopRule};
+use crate::view::operators::{ClockWatch, GroupRole, JoinBand, TopRule};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -77,6 +77,8 @@ pub(in crate::view::plan) enum PlanOperator {
     },
     Join {
         join: HashJoin,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        band: Option<JoinBand>,
         keeps_order: bool,
     },
     UnionAll {
@@ -104,6 +106,10 @@ pub(in crate::view::plan) enum PlanOperator {
         keeps_order: bool,
     },
     Top(TopRule),
+    BestRow {
+        rule: TopRule,
+        holds_result: bool,
+    },
     Lookup {
         #[serde(with = "StoredUsage")]
         usage: SubqueryUse,
@@ -115,6 +121,12 @@ pub(in crate::view::plan) enum PlanOperator {
 }
 
 impl PlanOperator {
+    /// Returns whether its entries stand for the published rows.
+    pub(in crate::view::plan) fn holds_result(&self) -> bool {
+        matches!(self, PlanOperator::Group { role, .. } if role.holds_result())
+            || matches!(self, PlanOperator::BestRow { holds_result: true, .. })
+    }
+
     /// Returns the topic that it reads.
     pub(in crate::view::plan) fn topic(&self) -> Option<&String> {
         let (PlanOperator::StreamScan { source, .. } | PlanOperator::TableScan { source, .. }) = self else {
