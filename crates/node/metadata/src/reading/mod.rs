@@ -106,6 +106,15 @@ impl GroupHistory {
         GroupHistory { topics: BTreeMap::from_iter(topics), ..*self }
     }
 
+    /// Returns whether records wait for readers that have never committed, and that may be restarting.
+    ///
+    /// A stored history lags behind the samples, so the time of a restart counts twice.
+    #[must_use]
+    pub fn awaits_first_commit(&self, now: i64) -> bool {
+        let recent = self.topics.values().filter(|topic| now.saturating_sub(topic.read_at) <= 2 * RESTART_MAX_MS);
+        recent.flat_map(|topic| topic.backlogs.values()).any(|backlog| backlog.is_waiting() && !backlog.has_commit())
+    }
+
     /// Returns whether a next coordinator would learn more from this summary than from the stored one.
     ///
     /// The time of the last read matters only while records wait, so an idle group is not stored again.

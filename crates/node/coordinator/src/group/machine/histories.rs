@@ -5,7 +5,8 @@
 use super::Groups;
 use crate::group::share::ShareGroup;
 use crate::group::{Answer, Change};
-use crate::machine::{Decision, Stored, Ticket};
+use crate::machine::{Decision, Now, Stored, Ticket};
+use ottla_metadata::reading::GroupHistory;
 use ottla_wire::Uuid;
 use std::sync::Arc;
 
@@ -59,6 +60,13 @@ impl Groups {
     /// Returns the groups that have ended, and whose history is still stored.
     pub fn ended_with_history(&self) -> impl Iterator<Item = &Arc<str>> {
         self.histories.keys().filter(|id| !self.groups.contains_key(*id))
+    }
+
+    /// A crash loop that has never committed has neither members nor offsets between two runs. Expiry leaves such a group to a
+    /// later pass, because its history would end with it.
+    pub(super) fn awaits_first_commit(&self, group: &str, now: Now) -> bool {
+        let history = self.histories.get(group).and_then(|text| text.parse::<GroupHistory>().ok());
+        history.is_some_and(|history| history.awaits_first_commit(now.wall.0))
     }
 
     pub(super) fn store_history(&self, group: Arc<str>, text: Option<Arc<str>>, ticket: Ticket) -> Decision<Groups> {

@@ -103,7 +103,7 @@ impl Groups {
             }
             let expired = offsets::expire(&self.settings.offsets, &self.offsets, (id, &**group), now.expiry_time());
             changes.extend(expired.changes);
-            if expired.is_all && group.is_disposable() {
+            if expired.is_all && group.is_disposable() && !self.awaits_first_commit(id, now) {
                 changes.extend(group.end(id));
             }
         }

@@ -353,6 +353,23 @@ fn pending_offsets_keep_a_group_and_do_not_expire() {
 }
 
 #[test]
+fn empty_group_outlasts_expiry_only_while_records_wait_for_its_first_commit() {
+    let mut desk = Desk::new();
+    let begun = desk.groups.begin(desk.now);
+    begun.changes.into_iter().for_each(|change| desk.groups.replay(change));
+    for (id, backlog) in [("committed", ",0 5 1 20 6 30"), ("looping", ",0 5 0 20 6 30"), ("quiet", "")] {
+        desk.commit(id, "ant", 0, 5).expect("a commit");
+        desk.groups.replay(super::tombstone(id, "ant", 0));
+        let history = format!("1300000 1;ant 1300000 0 0 0 0 0 1 0 0 0 0 0 0{backlog}");
+        desk.ask(group::Command::StoreHistory(id.into(), Some(history.into()))).expect("it is stored");
+    }
+    for left in [&["looping"][..], &[]] {
+        desk.pass(Duration::from_secs(600));
+        assert_eq!(Vec::from_iter(desk.groups.readings().iter().map(|it| &*it.group)), left);
+    }
+}
+
+#[test]
 fn long_metadata_is_refused_for_its_partition_alone() {
     let mut desk = Desk::new();
     let partition = |index: i32, length: usize| CommitPartition {
