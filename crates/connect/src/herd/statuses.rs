@@ -35,7 +35,9 @@ impl Herd {
     }
 
     pub(super) fn report(&self, job: &Job, state: JobState, trace: Option<&str>, problems: FlowProblems) {
-        let plugin = self.configs.image().connectors.get(&job.connector).and_then(|connector| self.plugin(connector));
+        let connector = self.connector(&job.connector).ok();
+        let plugin = connector.as_ref().and_then(|connector| self.plugin(connector));
+        let sink = connector.filter(|connector| job.task.is_none() && self.is_sink(connector));
         let status = Status {
             state,
             trace: trace.map(|trace| trace[..trace.floor_char_boundary(TRACE_BYTES_MAX)].to_owned()),
@@ -43,6 +45,7 @@ impl Herd {
             generation: self.view.borrow().generation,
             version: plugin.map(|plugin| plugin.version),
             worker_url: Some(self.url.trim_end_matches('/').to_owned()),
+            consumer_group: sink.and_then(|sink| self.runner.configured_group(&sink.config)),
             problems,
         };
         self.reports.send_modify(|reported| drop(reported.jobs.insert(job.clone(), status)));

@@ -29,6 +29,8 @@ struct JobStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     trace: Option<String>,
     version: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    consumer_group: Option<String>,
     #[serde(flatten)]
     problems: FlowProblems,
 }
@@ -51,8 +53,8 @@ impl<'a> ConnectorStatus<'a> {
 
 impl JobStatus {
     fn of(herd: &Herd, job: &Job) -> Option<JobStatus> {
-        let Status { state, trace, worker_id, version, problems, .. } = herd.status(job)?;
-        Some(JobStatus { id: job.task, state, worker_id, trace, version, problems })
+        let Status { state, trace, worker_id, version, consumer_group, problems, .. } = herd.status(job)?;
+        Some(JobStatus { id: job.task, state, worker_id, trace, version, consumer_group, problems })
     }
 }
 

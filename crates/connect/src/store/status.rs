@@ -23,6 +23,9 @@ pub(crate) struct Status {
     /// Apache's workers ignore this field and the following ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) worker_url: Option<String>,
+    /// The consumer group of a sink connector, if a setting names it. The health check cannot read configs, which have secrets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) consumer_group: Option<String>,
     #[serde(flatten)]
     pub(crate) problems: FlowProblems,
 }

@@ -139,8 +139,12 @@ impl Shared {
     }
 
     pub(super) fn sink_group(&self, config: &Properties) -> String {
-        let given = Role::Consumer.settings(&self.worker.values, config).remove("group.id");
-        given.unwrap_or_else(|| format!("connect-{}", config.get(NAME.name).map_or("", String::as_str)))
+        let usual = || format!("connect-{}", config.get(NAME.name).map_or("", String::as_str));
+        self.configured_group(config).unwrap_or_else(usual)
+    }
+
+    pub(super) fn configured_group(&self, config: &Properties) -> Option<String> {
+        Role::Consumer.settings(&self.worker.values, config).remove("group.id")
     }
 
     pub(super) fn transactional_id(&self, connector: &str, task: u32) -> String {

@@ -198,6 +198,11 @@ impl Runner {
         Ok(self.0.sink_group(Job::new(&self.0, config)?.config()))
     }
 
+    /// Returns the consumer group of a sink if a setting of the connector or of the worker names it.
+    pub(crate) fn configured_group(&self, config: &Properties) -> Option<String> {
+        self.0.configured_group(Job::new(&self.0, config).ok()?.config())
+    }
+
     /// Connects with the connector's admin settings.
     ///
     /// # Errors

@@ -253,6 +253,7 @@ fn connector(line: &Line<'_>) -> ConnectorFacts {
     let task = |number| if Some(number) < failed { "FAILED" } else { "RUNNING" }.to_owned();
     ConnectorFacts {
         name: line.0[1].to_owned(),
+        group: line.text("group").map_or_else(|| format!("connect-{}", line.0[1]), str::to_owned),
         state: line.text("state").unwrap_or(if failed.is_some() { "RUNNING" } else { "FAILED" }).to_owned(),
         tasks: (0..line.number("tasks").unwrap_or(0)).map(task).collect(),
         wait_note: line.text("awaits").map(|name| format!("It waits for {name}.")),

@@ -34,6 +34,8 @@ pub(crate) struct Connector {
     /// The connector itself, then its tasks. Empty until a worker has started it.
     pub(crate) jobs: Vec<Job>,
     pub(crate) flow: FlowFacts,
+    /// The consumer group that its worker reports.
+    pub(crate) group: Option<String>,
 }
 
 /// The connector itself or one of its tasks.
@@ -92,7 +94,8 @@ impl Connector {
         let jobs = status.get("connector").into_iter().chain(items(&status["tasks"]));
         let mut flow = FlowFacts::default();
         let jobs = jobs.inspect(|job| flow.add(job)).map(job).collect();
-        Connector { name: name.to_owned(), kind: text(&status["type"]), jobs, flow }
+        let group = status["connector"]["consumer_group"].as_str().map(str::to_owned);
+        Connector { name: name.to_owned(), kind: text(&status["type"]), jobs, flow, group }
     }
 
     /// Returns the state of the connector itself, in lower case.

@@ -1,6 +1,8 @@
-//! The one list of the topics in which servers and applications keep their own state. It hides, names and guards them.
+//! The one list of the topics and groups in which servers and applications keep their own state. It hides, names and guards them.
 
-use super::{CATALOG_TOPIC, Facts, TopicFacts, is_query_name};
+use super::{CATALOG_TOPIC, ConnectorFacts, Facts, GroupFacts, TopicFacts, is_query_name};
+use ottla_backup::status::GROUP_PREFIX as BACKUP_PREFIX;
+use ottla_balance::tables::GROUP_PREFIX as TABLE_PREFIX;
 use ottla_client::admin::StreamsGroup;
 use ottla_metadata::own_names::{SCHEMAS_TOPIC, is_own_topic};
 
@@ -56,6 +58,17 @@ pub fn applications(topic: &str) -> impl Iterator<Item = &str> {
 }
 
 impl Facts {
+    /// Returns the connector that reads with a group.
+    pub fn connector_of(&self, group: &str) -> Option<&ConnectorFacts> {
+        self.connect.connectors.iter().find(|connector| connector.group == group)
+    }
+
+    /// Returns whether a connector, a table or a backup reads with this group. Such a job reports its own state.
+    pub(crate) fn is_group_of_job(&self, group: &GroupFacts) -> bool {
+        self.connector_of(&group.name).is_some()
+            || group.protocol.is_empty() && [TABLE_PREFIX, BACKUP_PREFIX].iter().any(|it| group.name.starts_with(it))
+    }
+
     /// Returns the group whose internal topic this is. Of `shop` and `shop-eu`, the longer one owns `shop-eu-totals-changelog`.
     pub fn application_of<'a>(&self, topic: &'a str) -> Option<&'a str> {
         applications(topic).find(|id| self.group(id).is_some())

@@ -33,6 +33,8 @@ pub struct ConnectFacts {
 pub struct ConnectorFacts {
     /// Its name.
     pub name: String,
+    /// The consumer group with which it reads, if it is a sink or a query.
+    pub group: String,
     /// The state of the connector instance, or an empty text without one.
     pub state: String,
     /// The state of each task.

@@ -1,8 +1,6 @@
 //! For how long records have waited for a group, from the history that its coordinator reports.
 
 use super::{Facts, GroupFacts, GroupKind, Position};
-use ottla_backup::status::GROUP_PREFIX as BACKUP_PREFIX;
-use ottla_balance::tables::GROUP_PREFIX;
 use ottla_metadata::reading::{Backlog, TopicHistory};
 use std::sync::Arc;
 
@@ -19,8 +17,8 @@ pub(crate) struct RecordWait<'a> {
     pub(crate) away_ms: i64,
     /// For how long readers have been there without moving the offset.
     pub(crate) stand_ms: i64,
-    /// Whether three runs have ended without moving the offset.
-    pub(crate) has_three_runs: bool,
+    /// For how long the offset has stood, if three runs have ended meanwhile.
+    pub(crate) loop_ms: i64,
     pub(crate) has_commit: bool,
     /// The habits of the group in this topic.
     pub(crate) is_steady: bool,
@@ -80,7 +78,7 @@ impl GroupFacts {
             idle_ms,
             away_ms: idle_ms.min(ms),
             stand_ms: history.read_at.saturating_sub(stand_start.max(history.present_since)),
-            has_three_runs: history.run_ends[2] > stand_start,
+            loop_ms: if history.run_ends[2] > stand_start { now.saturating_sub(stand_start) } else { 0 },
             has_commit: backlog.has_commit(),
             is_steady: history.is_steady(),
             usual_stand_ms: history.usual_stand_ms(),
@@ -104,7 +102,7 @@ impl GroupFacts {
                 idle_ms: away_ms,
                 away_ms,
                 stand_ms: if self.members > Some(0) && position.rate == Some(0.0) { ms } else { 0 },
-                has_three_runs: false,
+                loop_ms: 0,
                 has_commit: true,
                 is_steady: false,
                 usual_stand_ms: 0,
@@ -119,12 +117,5 @@ impl Facts {
     /// Returns the delay that the operator allows a group. Patterns leave out jobs, which may commit seldom.
     pub(crate) fn stated_delay_ms(&self, group: &GroupFacts) -> Option<i64> {
         group.delay_max_ms.or(group.pattern_delay_ms.filter(|_| !self.is_group_of_job(group)))
-    }
-
-    /// Returns whether a connector, a table or a backup reads with this group. Such a job reports its own state.
-    pub(crate) fn is_group_of_job(&self, group: &GroupFacts) -> bool {
-        let connector = group.name.strip_prefix("connect-");
-        self.connect.connectors.iter().any(|it| Some(&*it.name) == connector)
-            || group.protocol.is_empty() && [GROUP_PREFIX, BACKUP_PREFIX].iter().any(|it| group.name.starts_with(it))
     }
 }

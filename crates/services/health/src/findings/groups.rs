@@ -5,6 +5,7 @@ use super::{Affected, Finding, Kind, Severity};
 use crate::facts::{Facts, GroupFacts, GroupKind, Position, Subject, TopicSettings};
 use crate::words::{bytes, counted, exact, quoted, rate, span_ms};
 use ottla_balance::tables::GROUP_PREFIX;
+use ottla_client::admin::StreamsGroup;
 
 const DAY_MS: i64 = 86_400_000;
 /// The part of a topic's records from which one partition counts as its only one, and the least rate for that.
@@ -89,11 +90,9 @@ pub(super) fn beyond_end(facts: &Facts, findings: &mut Vec<Finding>) {
 pub(super) fn losing(facts: &Facts, findings: &mut Vec<Finding>) {
     for group in facts.groups.iter().filter(|group| !is_console_consumer(group)) {
         let rules = [has_lost, loses_by_time, loses_by_size, may_have_lost];
-        let severity =
-            |found: &Finding| if is_expiring_trial(facts, group) { Severity::Notice } else { found.severity };
-        findings.extend(
-            rules.into_iter().find_map(|rule| rule(facts, group)).map(|it| Finding { severity: severity(&it), ..it }),
-        );
+        let Some(found) = rules.into_iter().find_map(|rule| rule(facts, group)) else { continue };
+        let severity = if is_expiring_trial(facts, group) { Severity::Notice } else { found.severity };
+        findings.push(Finding { severity, ..found });
     }
 }
 
@@ -191,15 +190,9 @@ fn may_have_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
 /// Returns whether only the group itself deletes records there, as Kafka Streams does right after each commit. The log
 /// start is then newer than the offset that a survey has read, or that a mirror has copied.
 fn purges(facts: &Facts, group: &GroupFacts, position: &Position) -> bool {
-    let is_own = position.topic.strip_prefix(&*group.name).is_some_and(|rest| rest.starts_with('-'));
+    let is_own = StreamsGroup::named(&*group.name).names_internal(&position.topic);
     let has_no_retention = |settings: TopicSettings| settings.retention_ms.or(settings.retention_bytes).is_none();
-    is_own && is_repartition(&position.topic) && settings_for(facts, group, position).is_some_and(has_no_retention)
-}
-
-/// Returns whether Kafka Streams gives this name to a repartition topic. A foreign-key join has two of them.
-fn is_repartition(topic: &str) -> bool {
-    let suffixes = ["-repartition", "-subscription-registration-topic", "-subscription-response-topic"];
-    suffixes.iter().any(|suffix| topic.ends_with(suffix)) || topic.contains("-KTABLE-FK-JOIN-SUBSCRIPTION-")
+    is_own && settings_for(facts, group, position).is_some_and(has_no_retention)
 }
 
 /// Returns the settings of a topic, with the longer retention if the group is that of its table.
@@ -216,15 +209,11 @@ fn settings_for(facts: &Facts, group: &GroupFacts, position: &Position) -> Optio
 fn loses_by_time(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
     let near = current(group).filter(|position| !catches_up(facts, position)).filter_map(|position| {
         let kept = settings_for(facts, group, position)?.retention_ms?;
-        let behind = position.behind_ms?;
-        (behind > 0 && is_near_loss(behind, kept) && !is_fresh(group, position, kept)).then_some((
-            kept - behind,
-            behind,
-            kept,
-            position,
-        ))
+        let behind = position.behind_ms.filter(|behind| *behind > 0)?;
+        (is_near_loss(behind, kept) && !is_fresh(group, position, kept)).then_some((behind, kept, position))
     });
-    let (left, behind, kept, position) = near.min_by_key(|(left, ..)| *left)?;
+    let (behind, kept, position) = near.min_by_key(|(behind, kept, _)| kept - behind)?;
+    let left = kept - behind;
     let what =
         if left > 0 { format!("loses records in {}", span_ms(left)) } else { "is about to lose records".to_owned() };
     let evidence =

@@ -47,7 +47,7 @@ pub(super) fn waiting(facts: &Facts, findings: &mut Vec<Finding>) {
     for connector in &facts.connect.connectors {
         let Some(note) = connector.wait_note.as_ref().filter(|_| !stands(&connector)) else { continue };
         let mut others = facts.connect.connectors.iter().filter(stands).filter(|it| is_query_name(&it.name));
-        let group = facts.group(&format!("connect-{}", connector.name));
+        let group = facts.group(&connector.group);
         let mut positions = group.iter().flat_map(|group| &group.positions);
         // A query that has never committed has no position whose age could show.
         let created_at = facts.query(&connector.name).and_then(|query| query.created_at);

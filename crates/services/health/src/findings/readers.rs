@@ -15,7 +15,7 @@ pub(super) const WARNING_MS: i64 = 480_000;
 const BEHIND_MS: i64 = 120_000;
 const AWAY_MS: i64 = 60_000;
 const STATE_DELAY: &str = "With ottla.health.delay.max.ms, you can state the delay that it may have.";
-const NO_COMMIT: &str = "See whether it fails at its first record. \
+const NO_COMMIT: &str = "It may fail at its first record. \
     If it never commits by design, set its ottla.health.delay.max.ms to 999999999999.";
 
 /// Gives each group the worst verdict on its waits.
@@ -40,29 +40,26 @@ fn verdict(facts: &Facts, group: &GroupFacts, wait: &RecordWait<'_>) -> Option<F
         let cause = format!("Its stated delay is {}.{cause}", span_ms(limit_ms));
         return (*ms > limit_ms).then(|| found(Kind::GroupLate, Warning, "is late", &cause))?;
     }
-    let is_stuck = wait.idle_ms <= WARNING_MS && wait.stand_ms > WARNING_MS.max(wait.usual_stand_ms.saturating_mul(2));
-    let is_looping = wait.idle_ms <= WARNING_MS && wait.has_three_runs && *ms > AWAY_MS;
+    let unusual_ms = wait.usual_stand_ms.saturating_mul(2);
+    let is_looping = wait.loop_ms > AWAY_MS.max(unusual_ms);
     let is_job = facts.is_group_of_job(group);
-    if is_stuck || is_looping {
+    if wait.idle_ms <= WARNING_MS && (is_looping || wait.stand_ms > WARNING_MS.max(unusual_ms)) {
         let cause = match is_looping {
             true => "Its members have come and gone three times without moving the offset. See why they end.",
-            false if wait.has_commit => "Its readers are there, but leave the offset standing. See their logs.",
-            false => &format!("It has never committed there. {NO_COMMIT}"),
+            false => "Its readers are there, but leave the offset standing. See their logs.",
         };
-        return found(Kind::GroupBehind, if is_job { Notice } else { Warning }, "makes no progress", cause);
+        let cause = format!("{cause} {}", if wait.has_commit { STATE_DELAY } else { NO_COMMIT });
+        return found(Kind::GroupBehind, if is_job { Notice } else { Warning }, "makes no progress", &cause);
     }
     if is_job {
         return None;
     }
     if *ms > AWAY_MS && wait.away_ms > wait.longest_absence_ms.saturating_mul(2) {
         let what = format!("{absent}, and records wait in {topic}");
-        let remedy = "Start its consumers, or delete these offsets if it has ended.";
-        return match wait.is_steady && wait.away_ms > WARNING_MS {
-            true => {
-                found(Kind::GroupWithoutMembers, Warning, &what, &format!("It had been reading steadily. {remedy}"))
-            }
-            false => found(Kind::GroupWithoutMembers, Notice, &what, &format!("{remedy} {STATE_DELAY}")),
-        };
+        let is_outage = wait.is_steady && wait.away_ms > WARNING_MS;
+        let (severity, habit) = if is_outage { (Warning, "It had been reading steadily. ") } else { (Notice, "") };
+        let cause = format!("{habit}Start its consumers, or delete these offsets if it has ended. {STATE_DELAY}");
+        return found(Kind::GroupWithoutMembers, severity, &what, &cause);
     }
     let usual_ms = wait.usual_stand_ms.max(wait.longest_absence_ms);
     let cause = match group.idle_members {

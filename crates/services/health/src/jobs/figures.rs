@@ -32,9 +32,10 @@ impl ConnectorFigures {
     }
 }
 
-/// Returns the consumer group of a sink with this config.
-pub fn sink_group(name: &str, config: &BTreeMap<String, String>) -> String {
-    config.get("consumer.override.group.id").cloned().unwrap_or_else(|| format!("connect-{name}"))
+/// Returns the consumer group of a sink. Ottla's workers report one that a setting names, and Apache's leave that to the config.
+pub fn sink_group(name: &str, reported: Option<&str>, config: &BTreeMap<String, String>) -> String {
+    let configured = reported.or(config.get("consumer.override.group.id").map(String::as_str));
+    configured.map_or_else(|| format!("connect-{name}"), str::to_owned)
 }
 
 /// Returns the topic for the dead letters of a connector with this config.

@@ -2,6 +2,7 @@
 
 use super::RESPONSE_MAX;
 use crate::facts::{ConnectorFacts, Facts, Gap, TopicFacts, wait_note};
+use crate::jobs::sink_group;
 use ottla_client::admin::{Authorized, Operation};
 use ottla_client::consume::ReadRange;
 use ottla_client::{Client, TopicPartition, pipelined};
@@ -135,7 +136,9 @@ fn connectors(rows: &[(Vec<u8>, Vec<u8>)]) -> Vec<ConnectorFacts> {
     for (key, state, status) in states() {
         if let Some(name) = key.strip_prefix("status-connector-") {
             let worker_url = status["worker_url"].as_str().map(str::to_owned);
-            let connector = ConnectorFacts { name: name.to_owned(), state, worker_url, ..ConnectorFacts::default() };
+            let group = sink_group(name, status["consumer_group"].as_str(), &BTreeMap::new());
+            let connector =
+                ConnectorFacts { name: name.to_owned(), group, state, worker_url, ..ConnectorFacts::default() };
             found.entry(name).or_insert(connector).flow.add(&status);
         }
     }
@@ -160,5 +163,12 @@ mod tests {
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].name, "a-1");
         assert_eq!(found[0].tasks, ["FAILED"]);
+    }
+
+    #[test]
+    fn sink_has_the_group_that_its_worker_reports() {
+        let rows = [("a", r#"{"state":"PAUSED","consumer_group":"archive"}"#), ("b", r#"{"state":"PAUSED"}"#)];
+        let found = super::connectors(&rows.map(|(name, it)| (format!("status-connector-{name}").into(), it.into())));
+        assert_eq!([&found[0].group, &found[1].group], ["archive", "connect-b"]);
     }
 }

@@ -35,7 +35,8 @@ pub(super) fn read(server: &RestServer<'_>, path: &str, status: &Value, brokers:
         targets.and_then(|targets| server.get_each(&targets).into_iter().map(Result::ok).collect());
     let figures = tasks.as_deref().and_then(ConnectorFigures::of_tasks);
     let config: Option<Properties> = get("config").and_then(|config| serde_json::from_value(config).ok());
-    let group = config.as_ref().filter(|_| status["type"] == "sink").map(|config| sink_group(name, config));
+    let reported = status["connector"]["consumer_group"].as_str();
+    let group = config.as_ref().filter(|_| status["type"] == "sink").map(|config| sink_group(name, reported, config));
     let parts = status["tasks"].as_array().into_iter().flatten().chain([&status["connector"]]);
     let failure = parts.filter(|part| part["state"] == "FAILED").find_map(|part| part["trace"].as_str());
     json!({

@@ -6,8 +6,10 @@ use crate::services::connect::{Connector, Workers};
 use crate::settings::ClusterConfig;
 use ottla_client::Admin;
 use ottla_client::admin::Operation;
+use ottla_health::jobs::sink_group;
 use ottla_host::Host;
 use ottla_web::state_rights;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Longest time that a round waits for the workers.
@@ -49,6 +51,7 @@ fn states(connector: &Connector) -> ConnectorFacts {
     let wait_note = connector.tasks().find_map(|task| wait_note(&connector.name, &task.trace));
     ConnectorFacts {
         name: connector.name.clone(),
+        group: sink_group(&connector.name, connector.group.as_deref(), &BTreeMap::new()),
         state: connector.state().to_uppercase(),
         tasks,
         wait_note,

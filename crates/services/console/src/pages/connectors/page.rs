@@ -71,7 +71,10 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
     let figures = workers.figures(&connector).await;
     let figures =
         figures.map(|it| ConnectorFigures { last_error: it.last_error.map(|text| secrets.hide_in_text(&text)), ..it });
-    let group = view.group(&sink_group(name, &config)).filter(|_| connector.kind == "sink").cloned();
+    let group = view
+        .group(&sink_group(name, connector.group.as_deref(), &config))
+        .filter(|_| connector.kind == "sink")
+        .cloned();
     let dead_letters = dead_letter_topic(&config).filter(|topic| view.topic(topic).is_some()).map(str::to_owned);
     let data = Data {
         connector,

@@ -28,6 +28,7 @@ fn connector(name: &str, kind: &str, states: &[&str]) -> Connector {
         trace: if *state == "FAILED" { TRACE.to_owned() } else { String::new() },
     };
     Connector {
+        group: None,
         name: name.into(),
         kind: kind.into(),
         jobs: (0..).zip(states).map(job).collect(),

@@ -165,9 +165,9 @@ impl<'v> Party<'v> {
         if view.group(name).is_some() { Party::Group(name) } else { Party::Client(id) }
     }
 
-    fn of_group(view: &View, group: &'v GroupFacts) -> Party<'v> {
+    fn of_group(view: &'v View, group: &'v GroupFacts) -> Party<'v> {
         let table = group.name.strip_prefix(GROUP_PREFIX).filter(|topic| view.tables.contains_key(*topic));
-        let connector = group.name.strip_prefix("connect-").filter(|name| has_connector(view, name));
+        let connector = view.connector_of(&group.name).map(|connector| &*connector.name);
         table.map(Party::Table).or(connector.map(Party::Connector)).unwrap_or(Party::Group(&group.name))
     }
 

@@ -144,7 +144,17 @@ fn commits_every_five_minutes_are_harmless_with_and_without_members() {
 }
 
 #[test]
-fn sink_with_an_open_file_is_harmless() {
+fn rare_committer_that_is_restarted_three_times_is_harmless() {
+    never_warns(|world| {
+        produce(world);
+        // No run commits at its end.
+        let is_down = [61, 62, 63].contains(&(world.now % (5 * HOUR) / MINUTE)) && world.now % MINUTE < 20;
+        read(world, !is_down, world.now % (5 * MINUTE) == 0);
+    });
+}
+
+#[test]
+fn sink_with_an_open_file_is_harmless_also_with_its_own_group_under_a_pattern() {
     never_warns(|world| {
         world.is_connector = true;
         produce(world);

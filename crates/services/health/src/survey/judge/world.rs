@@ -114,8 +114,8 @@ impl World {
 
     fn seen(&self) -> Facts {
         let members = self.feeds.iter().filter(|feed| feed.is_subscribed).count();
-        let name = if self.is_connector { "connect-sink" } else { "g" };
-        let mut topics = "broker 1\nconnector sink state=RUNNING\n".to_owned();
+        let name = if self.is_connector { "archive" } else { "g" };
+        let mut topics = "broker 1\nconnector sink state=RUNNING group=archive\n".to_owned();
         let mut group = format!("group {name} members={members} {}\n", if self.is_manual { "protocol=" } else { "" });
         for (name, feed) in ["a", "b"].into_iter().zip(&self.feeds) {
             let retention = feed.retention.map(|kept| format!("retention={kept}s")).unwrap_or_default();
@@ -132,7 +132,7 @@ impl World {
         let report = GroupReport {
             group: name.to_owned(),
             delay_max_ms,
-            pattern_delay_ms: None,
+            pattern_delay_ms: self.is_connector.then_some(60_000),
             history: self.history.summary(),
         };
         readers::add_reports(&report.to_string(), &mut facts);
