@@ -4,8 +4,11 @@ import contextlib
 import functools
 import http.client
 import json
+import os
 import pathlib
 import re
+import signal
+import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -24,6 +27,8 @@ PROXY = 8082
 CONNECT = 8083
 FILE_PLUGIN = ("--override", "ottla.connect.plugin.path=connect-file")
 PAST_ORDERS = 600
+# A server warns of a controller that has refused its connections for 5 s.
+ABSENCE_S = 8
 SEPARATE = {
     "schema-registry": "kafkastore.bootstrap.servers=localhost:9092\nkafkastore.topic=mine\nschema.registry.group.id=mine",
     "kafka-rest": "bootstrap.servers=localhost:9092",
@@ -181,6 +186,33 @@ def _login_link(machine: Machine) -> None:
     _check_quiet(output())
 
 
+def _absent_node(machine: Machine) -> None:
+    """To the others, a node that has stopped is like one that is slow to start."""
+    with machine.running("--nodes", "3") as output:
+        os.kill(int(re.findall(r"process (\d+)", output())[-1]), signal.SIGTERM)
+        until("the note", lambda: "node 3 has stopped" in output(), output)
+        time.sleep(ABSENCE_S)
+    assert "cannot be reached for the metadata quorum" not in output(), output()
+
+
+def _own_group_of_a_sink(machine: Machine) -> None:
+    def late_groups() -> list[str]:
+        findings = json.loads(machine.tool("health", "--json"))["findings"]
+        return [finding["summary"] for finding in findings if finding["name"] == "group-late"]
+
+    with machine.running(*FILE_PLUGIN) as output:
+        machine.tool("console-producer", "--topic", "lines", text="one\n")
+        for group in "archive", "connect-writer":
+            machine.tool("consumer-groups", "--reset-offsets", "--group", group, "--topic", "lines", "--to-earliest", "--execute")
+        config = {"connector.class": "FileStreamSink", "topics": "lines", "consumer.override.group.id": "archive"}
+        assert machine.call(CONNECT, "/connectors", {"name": "writer", "config": config, "initial_state": "STOPPED"})[0] == 201
+        machine.tool("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "ottla.health.group.delays=*:10000")
+        until("a late group", late_groups, output)
+        assert late_groups() == ["connect-writer is late"], late_groups()
+        until("the console names it", lambda: "connect-writer is late" in machine.call(CONSOLE, "/")[1])
+        assert "archive is late" not in machine.call(CONSOLE, "/")[1]
+
+
 SHORT: dict[str, Callable[[Machine], None]] = {
     "the servers start when they are used, know each other, and resume": _wired,
     "separate servers get their usual ports, and taken ports are left alone": _separate,
@@ -193,6 +225,8 @@ SHORT: dict[str, Callable[[Machine], None]] = {
 LONG: dict[str, Callable[[Machine], None]] = {
     "three nodes run the demo, and restart without a warning": lambda machine: _shop(machine, "--nodes", "3"),
     "five nodes do the same": lambda machine: _shop(machine, "--nodes", "5"),
+    "only the starting process reports a node that does not listen": _absent_node,
+    "a pattern of delays leaves out the group of a sink, whatever its name is": _own_group_of_a_sink,
 }
 
 

@@ -21,6 +21,7 @@ mod tier;
 mod timings;
 
 pub use broker::{Broker, StartError};
+pub use cluster::peers::ABSENCE_LOGGER;
 pub use cluster::{HomeError, MetadataError};
 pub use peers::outgoing::OutgoingError;
 pub use security::authentication::SecurityError;

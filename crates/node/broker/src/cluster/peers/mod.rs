@@ -9,6 +9,7 @@ mod network;
 pub(crate) mod update_raft_voter;
 pub(crate) mod vote;
 
+pub use network::ABSENCE_LOGGER;
 pub(crate) use network::Network;
 pub(crate) use ottla_raft::state::event::Request;
 use ottla_raft::state::event::{Answer, Body, Refusal};

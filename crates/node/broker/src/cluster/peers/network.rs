@@ -18,6 +18,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The logger that warns of a controller at whose address no process listens.
+pub const ABSENCE_LOGGER: &str = "ottla_broker::absent_controllers";
+
 /// Connections to one node that are kept for the next request.
 const IDLE_MAX: usize = 2;
 
@@ -321,7 +324,12 @@ impl Shared {
             } else {
                 "start it, or correct its address if it listens elsewhere"
             };
-            tracing::warn!("controller {name} cannot be reached for the metadata quorum: {failure}; {remedy}");
+            let text = format!("controller {name} cannot be reached for the metadata quorum: {failure}; {remedy}");
+            if failure.is_refused() {
+                tracing::warn!(target: ABSENCE_LOGGER, "{text}");
+            } else {
+                tracing::warn!("{text}");
+            }
         }
     }
 

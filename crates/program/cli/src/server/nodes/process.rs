@@ -6,6 +6,7 @@ use crate::failure::{Failure, While};
 use crate::output;
 use crate::server::logging::{LEVELS, LogFormat};
 use clap::ValueEnum;
+use ottla_broker::ABSENCE_LOGGER;
 use rustix::process::{Pid, Signal, kill_process};
 use std::io::{BufRead, BufReader};
 use std::os::unix::process::CommandExt;
@@ -36,7 +37,8 @@ impl Process {
             command.args(["--log-format", format.get_name()]);
         }
         if std::env::var_os(LEVELS).is_none() {
-            command.env(LEVELS, "warn");
+            // A node cannot tell a peer that is slow to start from one that has ended. This process can, and reports each end.
+            command.env(LEVELS, format!("warn,{ABSENCE_LOGGER}=off"));
         }
         // Ctrl-C reaches this process alone, which then stops the nodes: a group of their own keeps the terminal's signals away.
         command.process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
