@@ -21,6 +21,7 @@ BROKER = {"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions
 # The topic that each application copies, and its copy.
 COPIES = {"clicks": "enriched", "orders": "invoices"}
 ATTEMPTS = ["payments", "payments-retry", "payments-retry"]
+WARNED_WITHIN_S = 600
 
 
 class Shop:
@@ -39,8 +40,8 @@ class Shop:
         self.numbers = itertools.count()
         self.written: list[str] = []
 
-    def _start(self, name: str, main: str) -> Process:
-        command = cache.java_program(cache.INTEROP / "lanes" / name, main, name, [f"-Djava.io.tmpdir={self.node.directory}"])
+    def _start(self, name: str, main: str, *options: str) -> Process:
+        command = cache.java_program(cache.INTEROP / "lanes" / name, main, name, [f"-Djava.io.tmpdir={self.node.directory}", *options])
         return Process([*command, self.node.address], self.node.directory / f"{name}.log")
 
     def write(self, word: str = "record") -> None:
@@ -112,6 +113,18 @@ class Shop:
         request = urllib.request.Request(self.console + path, urllib.parse.urlencode(fields).encode(), {"Origin": self.console})
         browser.open(request, timeout=PATIENCE_S).close()
 
+    def is_named_in_a_crash_loop(self) -> None:
+        def warns_after_a_run() -> bool:
+            self._start("spring", "Billing", "-Dbroken=true").wait()
+            return self.findings() == [("group-behind", "billing")]
+
+        self.spring.kill()
+        self.write()
+        until("health names the crash loop", warns_after_a_run, self.findings, within_s=WARNED_WITHIN_S)
+        self.spring = self._start("spring", "Billing")
+        self.await_copies()
+        until("health finds nothing", lambda: not self.findings(), self.findings)
+
     def is_named_when_behind(self) -> None:
         behind = {("group-late", "billing"), ("group-late", "enricher")}
         self.node.tool("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "ottla.health.group.delays=*:10000")
@@ -125,7 +138,8 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         "Flink and Spring copy each record exactly once through kill -9 of the broker": shop.copies_exactly,
         "health finds nothing while they are well, although Spring has idle members": shop.is_healthy,
         "the console sends Spring's dead letter back to its topic, where it gets all its attempts": shop.retries_a_dead_letter,
+        "health warns of Spring's crash loop without any setting, until a good release runs": shop.is_named_in_a_crash_loop,
         "health names Flink and Spring when they exceed their stated delay": shop.is_named_when_behind,
     }
-    results = [tally.check(name, check) for name, check in checks.items() if options.server == "ottla" or not re.search("console|stated", name)]
+    results = [tally.check(name, check) for name, check in checks.items() if options.server == "ottla" or not re.search("console|crash|stated", name)]
     return all(results)

@@ -1,4 +1,5 @@
 import java.util.Map;
+import java.util.concurrent.CountDownLatch;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
@@ -24,13 +25,15 @@ import org.springframework.util.backoff.FixedBackOff;
 @Configuration
 @EnableKafka
 public class Billing {
+    private static final CountDownLatch FAILED = new CountDownLatch(1);
     private static String brokers;
 
     public static void main(String[] arguments) throws InterruptedException {
         brokers = arguments[0];
         try (var application = new AnnotationConfigApplicationContext(Billing.class, Listeners.class)) {
-            Thread.currentThread().join();
+            FAILED.await();
         }
+        System.exit(1);
     }
 
     public static class Listeners {
@@ -40,9 +43,13 @@ public class Billing {
             invoices = new KafkaTemplate<>(transactions.getProducerFactory());
         }
 
-        /** Copies `orders` to `invoices` exactly once. A record that begins with `slow` takes half a second. */
+        /** Copies `orders` to `invoices` exactly once. A record that begins with `slow` takes half a second. With `-Dbroken=true`, any record ends the application. */
         @KafkaListener(topics = "orders", groupId = "billing", containerFactory = "inTransactions")
         public void bill(String order) throws InterruptedException {
+            if (Boolean.getBoolean("broken")) {
+                FAILED.countDown();
+                throw new IllegalStateException("this release cannot read orders");
+            }
             Thread.sleep(order.startsWith("slow") ? 500 : 0);
             invoices.send("invoices", order);
         }
