@@ -72,7 +72,17 @@ def checks(twins: Twins) -> dict[str, Callable[[], None]]:
         compare([("SELECT * FROM totals ORDER BY 1", None)])
         equal(twins.site.rows("SET 'sql.dialect' = 'postgresql'; SELECT CAST(2.7 AS INT)"), [(3,)])
 
+    def with_schema() -> None:
+        for format_name in "AVRO", "PROTOBUF", "JSON":
+            query = "SELECT id, id / 2 AS half, sum(id) AS total, count(*) AS n FROM orders GROUP BY id"
+            twins.psql(twins.ours, f"CREATE MATERIALIZED VIEW halves WITH (FORMAT='{format_name}') AS {query}", "REFRESH MATERIALIZED VIEW halves")
+            twins.psql(twins.theirs, f"CREATE MATERIALIZED VIEW halves AS {query}")
+            compare([("SELECT * FROM halves ORDER BY id", None), ("SELECT * FROM halves WHERE id = 3", None)])
+            for url in twins.ours, twins.theirs:
+                twins.psql(url, "DROP MATERIALIZED VIEW halves")
+
     return {"statements: each has PostgreSQL's result, or is refused": listed,
             "statements: a parameter is a value of its type": lambda: compare(BOUND),
             "statements: a view keeps its dialect in the other entrances": kept_dialect,
+            "statements: a view has the types of its query in each format": with_schema,
             "tpch: each query has PostgreSQL's result": tpch}

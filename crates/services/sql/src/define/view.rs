@@ -81,6 +81,10 @@ impl Definer<'_> {
     }
 
     pub(super) fn view(&self, request: &ViewRequest<'_>) -> Checked<Definition> {
+        // The earlier rules would give other values than PostgreSQL does.
+        if request.old.is_none() && is_postgres(request.create) {
+            return self.define_view(request);
+        }
         self.or_earlier_times(request.old, |definer| definer.define_view(request))
     }
 
@@ -101,7 +105,7 @@ impl Definer<'_> {
         let before = before.map(|(_, view)| view);
         let relation_of =
             |it: &PlannedView| definer.view_relation(create, &it.plan, &it.sources, before.map(|view| &view.target));
-        let planned = definer.plan_view(statement, select, |it| relation_of(it).ok())?;
+        let planned = definer.plan_view(statement, select, before, |it| relation_of(it).ok())?;
         let mut target = relation_of(&planned)?;
         let PlannedView { plan, sources, .. } = planned;
         if before.is_some_and(|before| before.times() != self.times && changes_units(&before.target, &target)) {
@@ -142,9 +146,8 @@ impl Definer<'_> {
     ) -> Checked<Relation> {
         let options = RelationOptions::new(&create.properties)?;
         let name = create.name.name();
-        let has_jsonb = create.select.as_ref().is_some_and(|select| select.dialect == Dialect::Postgres);
         let written = |of: &SqlType| match of {
-            SqlType::Json { .. } if has_jsonb => of.clone(),
+            SqlType::Json { .. } if is_postgres(create) => of.clone(),
             _ if of.has_json() || *of == SqlType::CalendarInterval => of.declarable(),
             _ => of.uncut(),
         };
@@ -270,6 +273,10 @@ impl Definer<'_> {
         let is_view = statement.is_ok_and(|statement| StoredPlan::of(&statement).is_ok());
         if is_view { error.with_sentence("CREATE MATERIALIZED VIEW can store this query as it is") } else { error }
     }
+}
+
+fn is_postgres(create: &CreateRelation) -> bool {
+    create.select.as_ref().is_some_and(|select| select.dialect == Dialect::Postgres)
 }
 
 /// A schema with ms drops the microseconds of a value. Two keys would become one in that way, so such a row fails instead.

@@ -2,6 +2,7 @@
 //!
 //! A `SELECT` that meets a fraction in an integer of plain JSON begins again with a `DOUBLE`. A view cannot, because its first records
 //! may be gone. So it has each such field as a [`SqlType::InferredInteger`], whose state also holds fractions.
+//! Where that type cannot serve, the field stays a `BIGINT`. The dialect `postgresql` promises a `numeric`, and takes that instead.
 //!
 //! A declared time may have microseconds, which a schema with ms drops. Two keys would then share their bytes. So a column that
 //! becomes such a key is read in ms.
@@ -13,8 +14,9 @@ use crate::error::{Checked, Span};
 use crate::expression::NameUses;
 use crate::finite::FinitePlanner;
 use crate::formats::numeric_struct;
+use crate::stored::ViewDefinition;
 use crate::syntax::Statement;
-use crate::syntax::tree::Select;
+use crate::syntax::tree::{Dialect, Select};
 use crate::types::{SqlType, TimeRules};
 use crate::view::StoredPlan;
 use std::cell::{Cell, RefCell};
@@ -47,6 +49,7 @@ impl Definer<'_> {
         &self,
         statement: &Statement<'_>,
         select: &Select,
+        before: Option<&ViewDefinition>,
         target: impl Fn(&PlannedView) -> Option<Relation>,
     ) -> Checked<PlannedView> {
         let obstacle = |view: &PlannedView| {
@@ -55,26 +58,30 @@ impl Definer<'_> {
                 .or_else(|| target(view).is_none_or(|it| !holds_fractions(&it)).then_some("writes it with a schema"))
         };
         let unheld_keys = |view: &PlannedView| target(view).map_or(0, |it| unheld_key_times(&it));
-        let mut view = self.planned(select, &|_| true, &BTreeSet::new())?;
+        let mut view = self.planned(select, &|_| SqlType::InferredInteger, &BTreeSet::new())?;
         // Each field is tried alone, so that it does not keep the fractions of all others out.
         let mut whole = BTreeMap::new();
         for field in obstacle(&view).map(|_| inferred_integers(&view)).unwrap_or_default() {
-            whole.extend(
-                obstacle(&self.planned(select, &|own| *own == field, &BTreeSet::new())?).map(|why| (field, why)),
-            );
+            let alone = |own: &IntegerField| if *own == field { SqlType::InferredInteger } else { SqlType::BigInt };
+            whole.extend(obstacle(&self.planned(select, &alone, &BTreeSet::new())?).map(|why| (field, why)));
         }
-        let is_widened = |field: &IntegerField| !whole.contains_key(field);
+        let is_numeric = select.dialect == Dialect::Postgres && !before.is_some_and(has_whole_integers);
+        let type_of = |field: &IntegerField| match whole.contains_key(field) {
+            true if is_numeric => SqlType::Numeric,
+            true => SqlType::BigInt,
+            false => SqlType::InferredInteger,
+        };
         let mut cut = BTreeSet::new();
         let unheld = unheld_keys(&view);
         for column in used_open_times(&view).into_iter().filter(|_| unheld > 0) {
-            if unheld_keys(&self.planned(select, &is_widened, &BTreeSet::from([column.clone()]))?) < unheld {
+            if unheld_keys(&self.planned(select, &type_of, &BTreeSet::from([column.clone()]))?) < unheld {
                 cut.insert(column);
             }
         }
         if !whole.is_empty() || !cut.is_empty() {
-            view = self.planned(select, &is_widened, &cut)?;
+            view = self.planned(select, &type_of, &cut)?;
         }
-        let of_integers = BTreeSet::from_iter(whole.iter().map(|(IntegerField { column: SourceColumn { topic, name }, .. }, why)| {
+        let of_integers = BTreeSet::from_iter(whole.iter().filter(|_| !is_numeric).map(|(IntegerField { column: SourceColumn { topic, name }, .. }, why)| {
             format!("The first fraction in {name} of {topic} stops the view, because it {why}. If one can occur, cast it to DOUBLE or DECIMAL.")
         }));
         let of_times = cut.iter().map(|SourceColumn { topic, name }| {
@@ -85,18 +92,18 @@ impl Definer<'_> {
         Ok(view)
     }
 
-    /// `is_widened` returns whether an integer of plain JSON may get a fraction. The times in the columns `cut` lose theirs.
+    /// `type_of` returns the type of an integer of plain JSON. The times in the columns `cut` lose their fractions.
     fn planned(
         &self,
         select: &Select,
-        is_widened: &dyn Fn(&IntegerField) -> bool,
+        type_of: &dyn Fn(&IntegerField) -> SqlType,
         cut: &BTreeSet<SourceColumn>,
     ) -> Checked<PlannedView> {
         let is_exact = self.times == TimeRules::Exact;
         let adapt = move |mut relation: Relation| {
             let is_undeclared = relation.is_undeclared();
             if is_exact && relation.is_inferred() {
-                map_integers(&mut relation, is_widened);
+                map_integers(&mut relation, type_of);
             }
             // The result of an earlier release has this struct.
             let adapted = |leaf: &SqlType| match leaf {
@@ -149,8 +156,14 @@ fn has_field(of: &SqlType, name: &str) -> bool {
         || of.parts().into_iter().any(|part| has_field(part, name))
 }
 
-/// Gives each integer of a topic's plain JSON the type with or without fractions.
-fn map_integers(Relation { topic, value, .. }: &mut Relation, is_widened: &dyn Fn(&IntegerField) -> bool) {
+/// Returns whether a stored view reads an integer of plain JSON as a `BIGINT`. Its next computation has to keep its schemas.
+fn has_whole_integers(view: &ViewDefinition) -> bool {
+    let mut columns = view.sources.iter().filter(|(.., it)| it.is_inferred()).flat_map(|(.., it)| &it.value.columns);
+    columns.any(|(_, of)| of.contains(|leaf| *leaf == SqlType::BigInt))
+}
+
+/// Gives each integer of a topic's plain JSON its type.
+fn map_integers(Relation { topic, value, .. }: &mut Relation, type_of: &dyn Fn(&IntegerField) -> SqlType) {
     for (name, of) in &mut value.columns {
         let next = Cell::new(0);
         let field = || IntegerField {
@@ -158,7 +171,7 @@ fn map_integers(Relation { topic, value, .. }: &mut Relation, is_widened: &dyn F
             position: next.replace(next.get() + 1),
         };
         *of = of.with_leaves(&|leaf| match leaf {
-            SqlType::BigInt | SqlType::InferredInteger if is_widened(&field()) => SqlType::InferredInteger,
+            SqlType::BigInt | SqlType::InferredInteger => type_of(&field()),
             other => other.clone(),
         });
     }
@@ -169,7 +182,8 @@ fn inferred_integers(view: &PlannedView) -> BTreeSet<IntegerField> {
     let fields = RefCell::new(BTreeSet::new());
     for (.., source) in view.sources.iter().filter(|(.., it)| it.is_inferred()) {
         map_integers(&mut source.clone(), &|it| {
-            view.uses.has(&it.column.name) && fields.borrow_mut().insert(it.clone())
+            fields.borrow_mut().extend(view.uses.has(&it.column.name).then(|| it.clone()));
+            SqlType::BigInt
         });
     }
     fields.into_inner()

@@ -140,7 +140,9 @@ impl Grouping {
         let first_aggregate = self.first_aggregate();
         let mut ungrouped = None;
         expression.replace(&mut |part| {
-            let at = if let Some(key) = self.keys.iter().position(|key| key == part) {
+            // A cast that keeps the values of a column only changes its type.
+            let is_key = |key: &Expression| key == part || key.column().is_some() && key.column() == part.column();
+            let at = if let Some(key) = self.keys.iter().position(is_key) {
                 key
             } else if let Operator::WindowBound(bound) = part.operator {
                 self.keys.len() + bound
