@@ -13,7 +13,7 @@ import tomllib
 import traceback
 
 from . import (answers, applications, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
-               groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
+               groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, postgresql, processes, promises,
                quick, registry, repairs, rest, rules, s3_sink, security, share, sinks, sql, sql_figures,
                streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed, zones)
 from . import earlier_tests, stored_lane, view_figures, whole_path
@@ -36,7 +36,6 @@ from .peer import command as peer_command
 from .peer import use as use_peer
 from .packages import temporary
 from .programs import GATE_PROGRAMS, bench, prebuilt
-from .postgresql import run as run_postgresql
 from .postgresql.figures import run as read_figures
 from .round_figures import run as round_figures
 from .select_figures import run as select_figures
@@ -234,7 +233,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "sql-figures": sql_figures.run,
     "select-figures": select_figures,
     "view-figures": view_figures.run,
-    "postgresql": run_postgresql,
+    "postgresql": postgresql.run,
+    "postgresql-short": _part(postgresql.run, postgresql.SHORT),
     "read-figures": read_figures,
     "round-figures": round_figures,
     "tier": tier.run,

@@ -42,6 +42,7 @@ SELECT 1 + 1, id + 1, id::text, 1::bigint, DATE '2026-01-01', INTERVAL '1 hour',
 -- Aggregates and windows.
 SELECT count(*), count(big), count(DISTINCT flag), sum(id), sum(big), sum(price), sum(ratio), min(name), max(day), bool_or(flag) FROM items
 SELECT avg(id), avg(big), avg(price), avg(ratio), avg(id) FILTER (WHERE flag), round(avg(ratio)::numeric, 2), stddev(ratio) > 1 FROM items
+SELECT id, id / 2.0, big / 3.0 FROM items GROUP BY id, big ORDER BY 1
 SELECT sum(id), avg(id), array_agg(id), string_agg(name, ',') FROM items WHERE false
 SELECT customer, array_agg(id ORDER BY id DESC), percentile_cont(0.5) WITHIN GROUP (ORDER BY cents) FROM orders GROUP BY customer HAVING count(*) > 0 ORDER BY 1
 SELECT id, row_number() OVER w, ntile(2) OVER w, avg(cents) OVER w, sum(cents) OVER (PARTITION BY customer), lag(customer) OVER w FROM orders WINDOW w AS (ORDER BY id) ORDER BY id
@@ -68,8 +69,13 @@ SELECT lpad('a', 3, ''), rpad('abc', 2, ''), lpad('a', -1), rpad('ä', 4, 'xy'),
 SELECT '2026-01-01 00:00:00.1234567'::timestamp, '00:00:00.1234564'::time, x::timestamptz, x::timestamp FROM unnest(ARRAY['2026-12-31T23:59:59.9999999+02:00']) x
 0A000 SELECT INTERVAL '-1 day 2 hours'
 SELECT to_regtype('hstore') IS NULL AS a, (SELECT typname::text FROM pg_type WHERE oid = to_regtype('integer')) AS b
+SELECT parse_ident('Public . "A.""b"'), parse_ident('_ä$1'), (parse_ident('a.b'))[2]
+22000 SELECT parse_ident('a-b')
+SELECT id, unnest(tags), generate_subscripts(tags, 1) FROM items ORDER BY 1, 3
+22000 SELECT json_build_object('a', NULL)
 
--- What Grafana's macros become: $__timeGroupAlias, $__timeFilter, $__timeEpoch and $__unixEpochGroup.
+-- What Grafana's macros become: $__time, $__timeEpoch, $__timeGroup, $__timeFilter, $__timeFrom, $__timeTo and their forms for $__unixEpoch.
+SELECT seen AS "time", floor(extract(epoch from seen)/0.05)*0.05, floor(extract(epoch from seen)/2.592e+06)*2.592e+06 FROM items WHERE seen > '2026-03-01T09:59:59.123456789Z' AND big <= 1772359200000000000 ORDER BY 1
 SELECT floor(extract(epoch from seen)/300)*300 AS "time", sum(price) FROM items WHERE seen BETWEEN '2026-03-01T09:00:00.123Z' AND '2026-03-01T11:00:00Z' GROUP BY 1 ORDER BY 1
 SELECT extract(epoch from seen) as "time", ratio FROM items WHERE seen >= '2026-03-01T10:00:00.001Z' ORDER BY 1
 SELECT floor((big)/60)*60 AS "time", count(*) FROM items WHERE big >= 0 AND big <= 20000000000 GROUP BY 1

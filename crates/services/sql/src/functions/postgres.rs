@@ -4,7 +4,7 @@ use super::Arguments;
 use super::FunctionBody::{Lenient, Strict};
 use super::call::{limited, string};
 use crate::syntax::tree::Arithmetic;
-use crate::types::postgres::{PgType, jsonb_of, jsonb_text, rounded_time, text_of, without_zone};
+use crate::types::postgres::{PgType, jsonb_of, jsonb_text, name_parts, rounded_time, text_of, without_zone};
 use crate::types::{Computed, DIVISION_BY_ZERO, SqlType, bad, cast, decimal, of_decimals};
 use ottla_connector::Value;
 use ottla_connector::data::Decimal;
@@ -51,6 +51,8 @@ functions! {
     "POSIX_ZONE" "STRING -> STRING" "Translates a zone of PostgreSQL, in which positive offsets lie west of Greenwich." "POSIX_ZONE('+02:00')" => r#""-02:00""#, Strict(zone);
     "WITHOUT_ZONE" "STRING -> STRING" "Removes the offset from the text of a time." "WITHOUT_ZONE('12:00+02')" => r#""12:00""#, Strict(|it| Ok(string(without_zone(it.text(0)))));
     "QUOTE_IDENT" "STRING -> STRING" "Puts a name into double quotes if it needs them." "QUOTE_IDENT('a b')" => r#""\"a b\"""#, Strict(quoted);
+    "PARSE_IDENT" "STRING -> ARRAY<STRING>" "Splits a name at its dots, and removes its quotes." "PARSE_IDENT('Public.a')" => r#"["public","a"]"#,
+        Strict(|it| it.array(name_parts(it.text(0)).ok_or_else(|| bad("the text is no name"))?.into_iter().map(string)));
     "FORMAT_TYPE" "BIGINT -> STRING" "Returns the name of the type with a number." "FORMAT_TYPE(20)" => r#""bigint""#,
         Strict(|it| Ok(string(u32::try_from(it.integer(0)).ok().and_then(PgType::of_oid).map_or("???".to_owned(), PgType::shown))));
     "REFUSE_VALUE" "ANY, STRING -> STRING" "Fails with a message, unless the first argument is null." "REFUSE_VALUE(NULL, 'no')" => "null", Strict(|it| Err(bad(it.text(1))));

@@ -44,7 +44,9 @@ impl SqlParser<'_> {
                 call(if self.postgres.is_some() { "EXTRACT" } else { "DATE_PART" }, vec![field, self.term()?])
             }
             "CURRENT_SETTING" if self.postgres.is_some() => {
-                let variable = self.text()?;
+                let term = self.term()?;
+                let variable =
+                    super::literal_text(&term).ok_or_else(|| term.span.unsupported("a computed name of a variable"))?;
                 self.variable_call(name.clone(), &variable).map(Some)
             }
             "POSITION" => {

@@ -33,6 +33,7 @@ enum CallRule {
     Concat,
     Pattern,
     Series,
+    Subscripts,
     LowerBound,
     /// Its argument, which the parser has supplied.
     Variable,
@@ -44,6 +45,8 @@ enum CallRule {
     TypeName,
     /// The number of a type, or null.
     TypeNumber,
+    /// Clients have it in queries of tables that are always empty here. It fails for any row.
+    Unreached,
 }
 
 use CallRule::{As, Float, Rounding, Same, Text, Through, Typed};
@@ -53,7 +56,7 @@ const VERSION: &str = concat!("PostgreSQL 9.4.0 (Ottla ", env!("CARGO_PKG_VERSIO
 const EXTENSION_TYPES: [&str; 6] = ["hstore", "citext", "ltree", "vector", "geometry", "geography"];
 
 /// Names with spaces between them, each list with its rule. The parser writes some of them for operators.
-const FUNCTIONS: [(&str, CallRule); 48] = [
+const FUNCTIONS: [(&str, CallRule); 50] = [
     ("count sum min max bool_and bool_or every percentile_cont percentile_disc mode grouping corr", Same),
     (
         "stddev stddev_samp stddev_pop variance var_samp var_pop row_number rank dense_rank ntile lag lead first_value last_value",
@@ -61,7 +64,7 @@ const FUNCTIONS: [(&str, CallRule); 48] = [
     ),
     ("abs mod pi sin cos tan atan atan2 degrees radians random coalesce nullif greatest least", Same),
     ("length char_length character_length octet_length btrim ltrim rtrim left right repeat reverse", Same),
-    ("split_part strpos starts_with ascii md5 quote_ident posix_zone", Same),
+    ("split_part strpos starts_with ascii md5 quote_ident parse_ident posix_zone", Same),
     ("now date_trunc date_bin date make_date age to_char to_date to_timestamp", Same),
     ("array_length cardinality array_position array_cat unnest equals_any series", Same),
     (
@@ -98,6 +101,7 @@ const FUNCTIONS: [(&str, CallRule); 48] = [
     ("concat concat_ws", CallRule::Concat),
     ("regexp_like regexp_replace", CallRule::Pattern),
     ("generate_series", CallRule::Series),
+    ("generate_subscripts", CallRule::Subscripts),
     (
         "current_setting current_user session_user current_role user current_catalog current_database current_schema",
         CallRule::Variable,
@@ -107,10 +111,11 @@ const FUNCTIONS: [(&str, CallRule); 48] = [
     ("version", Text(Some(VERSION))),
     ("pg_get_userbyid", Text(Some("ottla"))),
     ("pg_encoding_to_char", Text(Some("UTF8"))),
-    ("pg_get_expr pg_get_constraintdef obj_description col_description shobj_description", Text(None)),
-    ("pg_table_is_visible pg_type_is_visible", CallRule::True),
+    ("pg_get_expr pg_get_constraintdef pg_get_indexdef obj_description col_description shobj_description", Text(None)),
+    ("pg_table_is_visible pg_type_is_visible pg_collation_is_visible", CallRule::True),
     ("current_schemas", CallRule::Schemas),
     ("to_jsonb", As("PG_JSON")),
+    ("json_build_object", CallRule::Unreached),
 ];
 
 impl Binder<'_> {
@@ -146,6 +151,15 @@ impl Binder<'_> {
             (CallRule::Series, _) => {
                 let items = self.usual_call("SERIES", term)?;
                 self.built_in("EXPLODE", vec![items], span)
+            }
+            (CallRule::Subscripts, [_, _]) => {
+                let bounds = vec![constant(Value::Int32(1), span), self.usual_call("ARRAY_LENGTH", term)?];
+                self.built_in("EXPLODE", vec![self.built_in("SERIES", bounds, span)?], span)
+            }
+            (CallRule::Unreached, _) => {
+                let refusal = text(&format!("the function {name} is not supported in the dialect postgresql"));
+                let never_null = self.concat(&spelled("CONCAT", span), term)?;
+                self.built_in("REFUSE_VALUE", vec![never_null, refusal], span)
             }
             (CallRule::LowerBound, _) => {
                 let length = self.usual_call("ARRAY_LENGTH", term)?;

@@ -5,16 +5,16 @@ use crate::expression::binder::{self, Binder, constant};
 use crate::expression::coercions::{as_timestamp, misfit_class, text_literal};
 use crate::expression::spellings::interval;
 use crate::expression::{Expression, Operator};
-use crate::syntax::read_interval;
 use crate::syntax::tree::{Term, TypeSyntax};
+use crate::syntax::{literal_text, parameter_number, read_interval};
 use crate::types::postgres::{PgType, array_items, bytea_of, rounded_time, without_zone};
 use crate::types::{SqlType, parse_as};
 use ottla_connector::Value;
 
 const JSONB: SqlType = SqlType::Json { has_times: false };
 const PRECISION_MAX: u32 = 1000;
-/// The number by which PostgreSQL's catalog names its table `pg_class`.
-const PG_CLASS_OID: i64 = 1259;
+/// The numbers by which PostgreSQL's catalog names its own tables.
+const CLASS_OIDS: [(&str, i64); 2] = [("pg_class", 1259), ("pg_constraint", 2606)];
 
 /// Types that no expression has here, such as `smallint` and `json`, are missing.
 const TYPES: [(&str, SqlType); 22] = [
@@ -76,9 +76,15 @@ fn literal_as(text: &str, to: &SqlType) -> Option<Value> {
     }
 }
 
+/// Some drivers give a parameter its type by a cast. Like any parameter of the type `smallint`, it becomes an `integer`.
+fn is_small_parameter(term: &Term) -> bool {
+    parameter_number(term).is_some() && literal_text(term).is_none_or(|text| text.parse::<i16>().is_ok())
+}
+
 impl Binder<'_> {
     pub(super) fn postgres_cast_term(&mut self, syntax: &TypeSyntax, term: &Term) -> Checked<Expression> {
-        let mut operand = self.bind(&term.operands[0])?;
+        let written = &term.operands[0];
+        let mut operand = self.bind(written)?;
         let text = |text: &str| constant(Value::String(text.to_owned()), term.span);
         if let TypeSyntax::Named(name, numbers) = syntax {
             match (name.typed.as_str(), &numbers[..], text_literal(&operand)) {
@@ -86,8 +92,18 @@ impl Binder<'_> {
                 ("char", [], _) => return self.first_letters(operand, 1),
                 ("regtype", [], None) => return self.built_in("FORMAT_TYPE", vec![operand], term.span),
                 ("regproc", [], Some(name)) => return Ok(text(name.trim_start_matches("pg_catalog."))),
-                ("regclass", [], Some("pg_class" | "pg_catalog.pg_class")) => {
-                    return Ok(constant(Value::Int64(PG_CLASS_OID), term.span));
+                ("regclass", [], Some(name))
+                    if let Some((_, oid)) =
+                        CLASS_OIDS.iter().find(|it| it.0 == name.trim_start_matches("pg_catalog.")) =>
+                {
+                    return Ok(constant(Value::Int64(*oid), term.span));
+                }
+                // A statement is described before its parameters have values.
+                ("regclass", [], None) if parameter_number(written).is_some() && literal_text(written).is_none() => {
+                    return Ok(Expression::leaf(Operator::Constant(Value::Null), SqlType::BigInt, term.span));
+                }
+                ("smallint", [], _) if is_small_parameter(written) => {
+                    return self.postgres_cast(operand, &SqlType::Integer);
                 }
                 // Clients have this cast in queries of tables that are always empty here.
                 ("regclass", [], None) => {
@@ -102,7 +118,7 @@ impl Binder<'_> {
         }
         let to = target(syntax, term.span)?;
         if to.is_temporal() && operand.of == SqlType::BigInt {
-            as_timestamp(&term.operands[0], &mut operand)?;
+            as_timestamp(written, &mut operand)?;
         }
         self.postgres_cast(operand, &to)
     }

@@ -8,10 +8,10 @@ use crate::error::{Checked, ErrorClass, Span, SqlError};
 use crate::expression::{BindingRules, ColumnScope, ScopeColumn};
 use crate::finite::{QuerySources, SystemRows};
 use crate::plan::{PlannedSource, postgres_name};
-use crate::syntax::parameter_number;
+use crate::syntax::literal_text;
 use crate::syntax::tree::{Comparison, Identifier, Select, SourceName, SourceRows, Term, TermForm};
 use crate::types::SqlType;
-use crate::types::postgres::PgType;
+use crate::types::postgres::{PgType, name_parts};
 use ottla_connector::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,15 +22,15 @@ const CATALOG_OID: i64 = 11;
 /// Lower numbers belong to the objects of PostgreSQL itself.
 const FIRST_OID: u32 = 16_384;
 
-/// The columns of each table. A column is a text, or with `#` a number, or with `?` a boolean. Behind `=` is its value in all rows,
-/// and the code supplies the others.
-const TABLES: [(&str, &str); 21] = [
+/// The columns of each table. A column is a text, with `#` a number, with `*` an array of numbers, or with `?` a boolean.
+/// Behind `=` is its value in all rows, or nothing for null. The code supplies the others.
+const TABLES: [(&str, &str); 22] = [
     ("pg_namespace", "#oid nspname #nspowner=10"),
     ("pg_database", "datname #oid=1 #datdba=10 #encoding=6 datcollate=C datctype=C ?datallowconn=t ?datistemplate=f"),
     (
         "pg_class",
         "#oid relname relkind #relnamespace=2200 #relowner=10 #relam=0 #reltablespace=0 #reltoastrelid=0 #reloftype=0 #relchecks=0 \
-         ?relhasindex=f ?relhasrules=f ?relhastriggers=f ?relhasoids=f ?relhassubclass=f relpersistence=p relreplident=d",
+         ?relhasindex=f ?relhasrules=f ?relhastriggers=f ?relhasoids=f ?relhassubclass=f relpersistence=p relreplident=d reloptions=",
     ),
     (
         "pg_attribute",
@@ -38,7 +38,7 @@ const TABLES: [(&str, &str); 21] = [
     ),
     (
         "pg_type",
-        "#oid typname #typlen #typelem #typarray typinput #typnamespace=11 typtype=b typdelim=, #typbasetype=0 #typtypmod=-1 #typrelid=0 #typcollation=0 ?typnotnull=f",
+        "#oid typname #typlen #typelem #typarray typinput #typnamespace=11 typtype=b typdelim=, #typbasetype=0 #typtypmod=-1 #typrelid=0 #typcollation=0 ?typnotnull=f typdefault=",
     ),
     ("information_schema.schemata", "schema_name"),
     ("information_schema.tables", "table_name table_type table_catalog table_schema=public"),
@@ -49,12 +49,16 @@ const TABLES: [(&str, &str); 21] = [
     ("pg_am", "#oid amname"),
     ("pg_attrdef", "#oid #adrelid #adnum adbin"),
     ("pg_collation", "#oid collname #collnamespace"),
-    ("pg_constraint", "#oid conname contype #conrelid #confrelid #conindid #connamespace"),
+    ("pg_constraint", "#oid conname contype #conrelid #confrelid #conindid #connamespace #contypid"),
     ("pg_description", "#objoid #classoid #objsubid description"),
     ("pg_enum", "#oid #enumtypid #enumsortorder enumlabel"),
     ("pg_extension", "#oid extname extversion #extnamespace"),
-    ("pg_index", "#indexrelid #indrelid ?indisprimary ?indisunique ?indisvalid"),
+    (
+        "pg_index",
+        "#indexrelid #indrelid ?indisprimary ?indisunique ?indisvalid #indnatts *indkey *indclass *indoption indpred",
+    ),
     ("pg_inherits", "#inhrelid #inhparent #inhseqno"),
+    ("pg_opclass", "#oid opcname ?opcdefault"),
     ("pg_proc", "#oid proname #pronamespace #prorettype"),
     ("pg_rewrite", "#oid rulename #ev_class"),
     ("pg_tablespace", "#oid spcname"),
@@ -83,9 +87,10 @@ impl PostgresSources<'_> {
             let (of, fixed) = match name.as_bytes()[0] {
                 b'#' => (SqlType::BigInt, fixed.and_then(|it| it.parse().ok()).map(Value::Int64)),
                 b'?' => (SqlType::Boolean, fixed.map(|it| Value::Boolean(it == "t"))),
-                _ => (SqlType::String, fixed.map(text)),
+                b'*' => (SqlType::array(SqlType::BigInt), None),
+                _ => (SqlType::String, fixed.map(|it| if it.is_empty() { Value::Null } else { text(it) })),
             };
-            table.columns.push((name.trim_start_matches(['#', '?']).to_owned(), of));
+            table.columns.push((name.trim_start_matches(['#', '*', '?']).to_owned(), of));
             table.rows.iter_mut().for_each(|row| row.extend(fixed.clone()));
         }
         Ok(Some(table))
@@ -193,20 +198,26 @@ impl PostgresSources<'_> {
 
 /// Returns false only if a condition demands another relation.
 fn may_select(test: &Term, relation: &ListedRelation) -> bool {
-    let (Some(column), Some(wanted)) =
-        (test.operands.first().and_then(column_of), test.operands.get(1).and_then(constant_of))
-    else {
-        return test.form != TermForm::And || test.operands.iter().all(|part| may_select(part, relation));
-    };
-    let is_equality = test.form == TermForm::Comparison(Comparison::Equal);
-    match column {
-        "attrelid" if is_equality => wanted.trim().parse().ok().is_none_or(|oid: i64| oid == relation.oid),
-        "relname" | "table_name" if is_equality => {
-            wanted.trim_matches('"') == relation.shown || wanted.contains("\"\"")
+    match (&test.form, &test.operands[..]) {
+        (TermForm::And, parts) => parts.iter().all(|part| may_select(part, relation)),
+        (TermForm::Case, parts) => parts.chunks(2).filter_map(<[Term]>::last).any(|part| may_select(part, relation)),
+        (TermForm::Comparison(Comparison::Equal) | TermForm::In, [column, values @ ..]) => {
+            values.iter().any(|value| constant_of(value).is_none_or(|wanted| may_equal(column, &wanted, relation)))
         }
-        "relname" | "table_name" if test.form == TermForm::Like && test.operands.len() == 2 => {
-            wanted.split(['%', '_', '\\']).all(|part| relation.shown.contains(part))
+        (TermForm::Like, [column, pattern]) if matches!(column_of(column), Some("relname" | "table_name")) => {
+            constant_of(pattern).is_none_or(|it| it.split(['%', '_', '\\']).all(|part| relation.shown.contains(part)))
         }
+        _ => true,
+    }
+}
+
+fn may_equal(column: &Term, wanted: &str, relation: &ListedRelation) -> bool {
+    match column_of(column) {
+        // The last two belong to empty tables, so no row meets a condition on them.
+        Some("attrelid" | "conrelid" | "indrelid") => {
+            wanted.trim().parse().ok().is_none_or(|oid: i64| oid == relation.oid)
+        }
+        Some("relname" | "table_name") => wanted.trim_matches('"') == relation.shown || wanted.contains("\"\""),
         _ => true,
     }
 }
@@ -219,15 +230,16 @@ fn column_of(term: &Term) -> Option<&str> {
     }
 }
 
+/// A part that a name lacks is the empty text, which is the name of no relation.
 fn constant_of(term: &Term) -> Option<String> {
     match (&term.form, &term.operands[..]) {
-        (TermForm::Literal(value), _) => {
-            value.as_str().map(str::to_owned).or(value.as_i64().map(|number| number.to_string()))
+        (TermForm::Subscript, [Term { form: TermForm::Call(function), operands, .. }, index])
+            if function.typed == "parse_ident" =>
+        {
+            let index = literal_text(index)?.parse::<usize>().ok()?.checked_sub(1)?;
+            Some(name_parts(&literal_text(operands.first()?)?)?.into_iter().nth(index).unwrap_or_default())
         }
-        (TermForm::Call(_), [cast]) if parameter_number(term).is_some() => {
-            constant_of(cast.operands.first().unwrap_or(cast))
-        }
-        _ => None,
+        _ => literal_text(term),
     }
 }
 

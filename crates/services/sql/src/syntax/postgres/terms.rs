@@ -50,6 +50,23 @@ pub(crate) fn parameter_number(term: &Term) -> Option<usize> {
     if let TermForm::Call(name) = &term.form { name.typed.strip_prefix('$')?.parse().ok() } else { None }
 }
 
+/// Returns the text or the digits of a literal or a parameter, also within a cast to a text.
+pub(crate) fn literal_text(term: &Term) -> Option<String> {
+    match (&term.form, &term.operands[..]) {
+        (TermForm::Literal(value), _) => {
+            value.as_str().map(str::to_owned).or(value.as_i64().map(|number| number.to_string()))
+        }
+        (TermForm::Call(_), [cast]) if parameter_number(term).is_some() => {
+            literal_text(cast.operands.first().unwrap_or(cast))
+        }
+        (
+            TermForm::Cast(TypeSyntax::Named(to, numbers)) | TermForm::RoundingCast(TypeSyntax::Named(to, numbers)),
+            [inner],
+        ) if numbers.is_empty() && ["text", "varchar"].contains(&&*to.typed) => literal_text(inner),
+        _ => None,
+    }
+}
+
 /// Removes `public.`, `pg_catalog.` and the collation C, which are implied, and turns `OPERATOR(~)` into `~`.
 /// Text after `E` becomes plain text if it escapes only backslashes. Any other escape is left for the parser to refuse.
 pub(in crate::syntax) fn without_schemas(tokens: Vec<SqlToken<'_>>) -> Vec<SqlToken<'_>> {

@@ -52,6 +52,25 @@ pub(crate) fn without_zone(text: &str) -> &str {
     text[start..].find(['+', '-', 'Z']).map_or(text, |at| text[..start + at].trim_end())
 }
 
+/// Returns the parts of a name such as `public."Orders"`, or None if the text is no name.
+pub(crate) fn name_parts(text: &str) -> Option<Vec<String>> {
+    let is_letter = |letter: char| !letter.is_ascii() || letter.is_ascii_alphabetic() || letter == '_';
+    let name = |part: &str| match part.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+        Some(inner) => {
+            (!inner.is_empty() && !inner.replace("\"\"", "").contains('"')).then(|| inner.replace("\"\"", "\""))
+        }
+        None => (part.starts_with(is_letter)
+            && part.chars().all(|it| is_letter(it) || it.is_ascii_digit() || it == '$'))
+        .then(|| part.to_ascii_lowercase()),
+    };
+    let mut is_quoted = false;
+    let is_end = |letter| {
+        is_quoted ^= letter == '"';
+        letter == '.' && !is_quoted
+    };
+    text.split(is_end).map(str::trim_ascii).map(name).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::{array_items, without_zone};

@@ -5,6 +5,6 @@ mod literals;
 mod table;
 mod text;
 
-pub(crate) use literals::{array_items, bytea_of, without_zone};
+pub(crate) use literals::{array_items, bytea_of, name_parts, without_zone};
 pub use table::PgType;
 pub(crate) use text::{jsonb_of, jsonb_text, rounded_time, text_of};
