@@ -70,7 +70,7 @@ SELECT '2026-01-01 00:00:00.1234567'::timestamp, '00:00:00.1234564'::time, x::ti
 0A000 SELECT INTERVAL '-1 day 2 hours'
 SELECT to_regtype('hstore') IS NULL AS a, (SELECT typname::text FROM pg_type WHERE oid = to_regtype('integer')) AS b
 SELECT parse_ident('Public . "A.""b"'), parse_ident('_ä$1'), (parse_ident('a.b'))[2]
-22000 SELECT parse_ident('a-b')
+22P02 SELECT parse_ident('a-b')
 SELECT id, unnest(tags), generate_subscripts(tags, 1) FROM items ORDER BY 1, 3
 22000 SELECT json_build_object('a', NULL)
 

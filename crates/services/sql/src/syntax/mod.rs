@@ -14,7 +14,7 @@ mod tokens;
 pub(crate) mod tree;
 
 pub use postgres::{PgCommand, PgContext, PgParameter, PgScriptPart, default_variables, split_postgres};
-pub(crate) use postgres::{literal_text, named_call, parameter_number};
+pub(crate) use postgres::{is_null_parameter, literal_text, named_call, parameter_number};
 pub use statement::{Statement, parse, parse_postgres, parse_with};
 pub use tokens::is_complete;
 pub(crate) use tokens::{quoted_name, quoted_text};

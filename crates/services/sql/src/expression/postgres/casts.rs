@@ -6,7 +6,7 @@ use crate::expression::coercions::{as_timestamp, misfit_class, text_literal};
 use crate::expression::spellings::interval;
 use crate::expression::{Expression, Operator};
 use crate::syntax::tree::{Term, TypeSyntax};
-use crate::syntax::{literal_text, parameter_number, read_interval};
+use crate::syntax::{is_null_parameter, literal_text, parameter_number, read_interval};
 use crate::types::postgres::{PgType, array_items, bytea_of, rounded_time, without_zone};
 use crate::types::{SqlType, parse_as};
 use ottla_connector::Value;
@@ -98,8 +98,7 @@ impl Binder<'_> {
                 {
                     return Ok(constant(Value::Int64(*oid), term.span));
                 }
-                // A statement is described before its parameters have values.
-                ("regclass", [], None) if parameter_number(written).is_some() && literal_text(written).is_none() => {
+                ("regclass", [], None) if is_null_parameter(written) => {
                     return Ok(Expression::leaf(Operator::Constant(Value::Null), SqlType::BigInt, term.span));
                 }
                 ("smallint", [], _) if is_small_parameter(written) => {

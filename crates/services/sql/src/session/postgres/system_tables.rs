@@ -8,8 +8,8 @@ use crate::error::{Checked, ErrorClass, Span, SqlError};
 use crate::expression::{BindingRules, ColumnScope, ScopeColumn};
 use crate::finite::{QuerySources, SystemRows};
 use crate::plan::{PlannedSource, postgres_name};
-use crate::syntax::literal_text;
 use crate::syntax::tree::{Comparison, Identifier, Select, SourceName, SourceRows, Term, TermForm};
+use crate::syntax::{is_null_parameter, literal_text};
 use crate::types::SqlType;
 use crate::types::postgres::{PgType, name_parts};
 use ottla_connector::Value;
@@ -201,6 +201,11 @@ fn may_select(test: &Term, relation: &ListedRelation) -> bool {
     match (&test.form, &test.operands[..]) {
         (TermForm::And, parts) => parts.iter().all(|part| may_select(part, relation)),
         (TermForm::Case, parts) => parts.chunks(2).filter_map(<[Term]>::last).any(|part| may_select(part, relation)),
+        (TermForm::Comparison(_) | TermForm::In | TermForm::Like, [_, values @ ..])
+            if values.iter().all(is_null_parameter) =>
+        {
+            false
+        }
         (TermForm::Comparison(Comparison::Equal) | TermForm::In, [column, values @ ..]) => {
             values.iter().any(|value| constant_of(value).is_none_or(|wanted| may_equal(column, &wanted, relation)))
         }

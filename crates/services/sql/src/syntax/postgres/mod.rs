@@ -7,4 +7,4 @@ mod terms;
 pub use commands::{PgCommand, PgScriptPart, split_postgres};
 pub use context::{PgContext, PgParameter, default_variables};
 pub(super) use terms::{folded_name, without_schemas};
-pub(crate) use terms::{literal_text, named_call, parameter_number};
+pub(crate) use terms::{is_null_parameter, literal_text, named_call, parameter_number};

@@ -50,6 +50,14 @@ pub(crate) fn parameter_number(term: &Term) -> Option<usize> {
     if let TermForm::Call(name) = &term.form { name.typed.strip_prefix('$')?.parse().ok() } else { None }
 }
 
+/// Returns whether a term is a parameter that is null, or a cast of one. All parameters are null while a statement is described.
+pub(crate) fn is_null_parameter(term: &Term) -> bool {
+    match (&term.form, &term.operands[..]) {
+        (TermForm::Cast(_) | TermForm::RoundingCast(_), [inner]) => is_null_parameter(inner),
+        _ => parameter_number(term).is_some() && literal_text(term).is_none(),
+    }
+}
+
 /// Returns the text or the digits of a literal or a parameter, also within a cast to a text.
 pub(crate) fn literal_text(term: &Term) -> Option<String> {
     match (&term.form, &term.operands[..]) {
