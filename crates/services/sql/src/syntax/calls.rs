@@ -45,6 +45,9 @@ impl SqlParser<'_> {
             }
             "CURRENT_SETTING" if self.postgres.is_some() => {
                 let term = self.term()?;
+                if super::is_null_parameter(&term) {
+                    return Ok(Some((TermForm::Call(name.clone()), vec![term])));
+                }
                 let variable =
                     super::literal_text(&term).ok_or_else(|| term.span.unsupported("a computed name of a variable"))?;
                 self.variable_call(name.clone(), &variable).map(Some)

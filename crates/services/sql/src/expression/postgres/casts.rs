@@ -99,7 +99,8 @@ impl Binder<'_> {
                     return Ok(constant(Value::Int64(*oid), term.span));
                 }
                 ("regclass", [], None) if is_null_parameter(written) => {
-                    return Ok(Expression::leaf(Operator::Constant(Value::Null), SqlType::BigInt, term.span));
+                    let null = Expression::leaf(Operator::Constant(Value::Null), SqlType::BigInt, term.span);
+                    return self.built_in("AS_VALUE", vec![null], term.span);
                 }
                 ("smallint", [], _) if is_small_parameter(written) => {
                     return self.postgres_cast(operand, &SqlType::Integer);
