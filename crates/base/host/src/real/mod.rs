@@ -8,6 +8,7 @@ mod file;
 mod lane;
 mod limits;
 mod lock;
+mod names;
 mod net;
 pub mod platform;
 mod process;
@@ -22,6 +23,7 @@ mod tests;
 
 pub use disk::RealDisk;
 pub use limits::process_reserves;
+pub use names::connect_tcp;
 pub use process::{ProcessMetrics, host_name, raise_file_limit, user_id};
 pub use runtime::{Runtime, host_of_caller, stop_signal};
 pub use sleepers::RuntimeThreads;

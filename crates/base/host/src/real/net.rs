@@ -2,6 +2,7 @@
 
 use super::control;
 use super::crew::Crews;
+use super::names::{Fallback, NAMES};
 use super::platform;
 use super::runtime::inside;
 use crate::disk::File;
@@ -40,7 +41,7 @@ impl RealNet {
 
 impl Net for RealNet {
     fn resolve<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>> {
-        let lookup = async move { Ok(tokio::net::lookup_host((host, port)).await?.collect()) };
+        let lookup = async move { Ok(NAMES.resolve(host, port).await?.addresses) };
         Box::pin(inside(control::runtime_or(&self.runtime), lookup))
     }
 
@@ -55,10 +56,11 @@ impl Net for RealNet {
 
     fn connect<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Box<dyn Stream>>> {
         let connecting = async move {
-            let stream = TcpStream::connect((host, port)).await?;
-            let peer = stream.peer_addr()?;
+            let (stream, fallback) = NAMES.connect(host, port).await?;
+            let peer = canonical(stream.peer_addr()?);
             stream.set_nodelay(true)?;
-            Ok(Box::new(RealStream { stream, peer: canonical(peer), shards: None, shard: None }) as Box<dyn Stream>)
+            Ok(Box::new(RealStream { stream, peer, fallback: fallback.map(Box::new), shards: None, shard: None })
+                as Box<dyn Stream>)
         };
         Box::pin(inside(control::runtime_or(&self.runtime), connecting))
     }
@@ -135,6 +137,7 @@ impl Listener for RealListener {
         Poll::Ready(Ok(Box::new(RealStream {
             stream,
             peer: canonical(peer),
+            fallback: None,
             shards: self.shards.clone(),
             shard: None,
         })))
@@ -144,6 +147,8 @@ impl Listener for RealListener {
 struct RealStream {
     stream: TcpStream,
     peer: SocketAddr,
+    /// Set while `peer` is only a remembered address of its name.
+    fallback: Option<Box<Fallback>>,
     /// The shards that an accepted socket moves between.
     shards: Option<Arc<Crews>>,
     /// The shard that has used it last.
@@ -170,6 +175,11 @@ impl Stream for RealStream {
 
     fn poll_write(&mut self, cx: &mut Context<'_>, parts: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
         self.move_to_shard(cx);
+        if let Some(fallback) = &self.fallback
+            && fallback.is_confirmed(self.peer.ip())?
+        {
+            self.fallback = None;
+        }
         Pin::new(&mut self.stream).poll_write_vectored(cx, parts)
     }
 

@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 use tokio::runtime::{Builder, Handle};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Threads for what tokio itself must block on, which is the resolution of host names.
+/// Threads for what libraries hand to tokio's `spawn_blocking`.
 const BLOCKING_THREADS_MAX: usize = 8;
 /// The environment variable for the number of workers, and its largest value.
 pub(super) const THREADS: &str = "TOKIO_WORKER_THREADS";
