@@ -20,6 +20,8 @@ const DISK_RESERVE_MAX: u64 = 64 << 20;
 const MEMORY_PER_CONNECTION: usize = 32 << 10;
 /// The stacks and heaps of a process without state, as `ulimit -d` counts them.
 const FIXED_MEMORY: usize = 80 << 20;
+/// The memory of two statements in a server, which a small process grants as far as it would to one query.
+const SERVED_QUERIES_BYTES: usize = 128 << 20;
 /// A kind of background work gets one worker for so many processors.
 const PROCESSORS_PER_WORKER: usize = 4;
 const BACKGROUND_WORKERS_MAX: usize = 8;
@@ -113,6 +115,14 @@ pub enum MemoryUse {
     Search,
     /// The records of one task of a Connect worker.
     ConnectTask,
+    /// One `SELECT`, or one group of a view.
+    Query,
+    /// All `SELECT` statements that the servers of a process run.
+    ServedQueries,
+    /// The state of all stored queries of a Connect worker, whose process a broker may share.
+    StoredQueries,
+    /// The state of the applications of Streams.
+    StreamsState,
 }
 
 /// An accepted connection in the count of its process.
@@ -162,11 +172,19 @@ impl Reserves {
     pub fn memory_for(&self, consumer: MemoryUse) -> usize {
         let part = match consumer {
             MemoryUse::Requests if planted::active(Bug::FixedRequestMemory) => return 512 << 20,
-            MemoryUse::Metadata => {
+            MemoryUse::Metadata | MemoryUse::Query => {
                 return (self.memory_bytes().saturating_sub(FIXED_MEMORY) / 2).max(self.memory_bytes() / 8);
             }
-            MemoryUse::Requests => 4,
-            MemoryUse::Ids | MemoryUse::Compaction | MemoryUse::Tier | MemoryUse::Lake | MemoryUse::Search => 8,
+            MemoryUse::ServedQueries => {
+                return (self.memory_bytes() / 4).max(self.memory_for(MemoryUse::Query).min(SERVED_QUERIES_BYTES));
+            }
+            MemoryUse::Requests | MemoryUse::StreamsState => 4,
+            MemoryUse::Ids
+            | MemoryUse::Compaction
+            | MemoryUse::Tier
+            | MemoryUse::Lake
+            | MemoryUse::Search
+            | MemoryUse::StoredQueries => 8,
             MemoryUse::FetchSessions | MemoryUse::ClusterRequests | MemoryUse::ConnectTask => 16,
         };
         self.memory_bytes() / part
@@ -293,6 +311,12 @@ mod tests {
     fn background_workers_follow_the_processors_as_far_as_their_memory_reaches() {
         let reserves = Reserves::new(Arc::new(OpenFiles(1024)));
         assert_eq!([1, 16, 128].map(|mib| reserves.workers_for(MemoryUse::Compaction, mib << 20)), [4, 2, 1]);
+    }
+
+    #[test]
+    fn queries_of_a_small_process_leave_room_for_the_process_itself() {
+        let reserves = Reserves::new(Arc::new(OpenFiles(1024)));
+        assert_eq!([MemoryUse::Query, MemoryUse::ServedQueries].map(|it| reserves.memory_for(it) >> 20), [88, 88]);
     }
 
     #[test]

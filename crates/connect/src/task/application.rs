@@ -6,13 +6,13 @@ use crate::config::clients::Role;
 use crate::config::rows::NAME;
 use crate::{Done, Fault};
 use ottla_connector::plugin::{ApplicationTask, KeyLocator, RecordCounts, TaskObserver};
+use ottla_host::reserves::MemoryUse;
 use ottla_host::{BoxFuture, CollectTree};
 use std::sync::Weak;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// The default of `ottla.state.memory.bytes` is this part of the process's memory, which a broker may share.
-const MEMORY_PART: usize = 8;
+/// The largest default of `ottla.state.memory.bytes`.
 const MEMORY_BYTES_MAX: usize = 1 << 30;
 
 /// Returns the settings that the worker gives to a task.
@@ -56,7 +56,7 @@ impl TaskObserver for Attempt<'_> {
     }
 
     fn memory_bytes(&self) -> usize {
-        let of_process = (self.job.host().reserves.memory_bytes() / MEMORY_PART).min(MEMORY_BYTES_MAX);
+        let of_process = self.job.host().reserves.memory_for(MemoryUse::StoredQueries).min(MEMORY_BYTES_MAX);
         self.job.shared.defaults.state_memory_bytes.unwrap_or(of_process)
     }
 

@@ -60,8 +60,8 @@ impl QueryBudget {
         QueryBudget { limits, share, held, passing, work, stop, exceeded: OnceLock::new() }
     }
 
-    /// Returns the memory of the stores of a topology that their own estimate lacks. Only a query that shares the process of a
-    /// server is charged for it. Elsewhere, the setting keeps admitting the queries for which its value was chosen.
+    /// Returns the memory of the stores of a topology that their own estimate lacks. Only a query in a server or in a small
+    /// process is charged for it. Elsewhere, the setting keeps admitting the queries for which its value was chosen.
     pub(crate) fn store_overhead(&self, rows: usize) -> usize {
         if self.limits.process_bytes == usize::MAX { 0 } else { rows * STORED_ROW_OVERHEAD_BYTES }
     }

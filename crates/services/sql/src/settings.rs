@@ -2,8 +2,11 @@
 
 use crate::error::{Checked, SqlError, suggestion};
 use crate::syntax::quoted_text;
+use ottla_host::real::process_reserves;
+use ottla_host::reserves::MemoryUse;
 use ottla_host::setting::{Kind, Setting, Valid};
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 const CENTURY_MS: i64 = 36_500 * 86_400_000;
 const FORMATS: Valid =
@@ -46,7 +49,12 @@ pub(crate) const CACHE: Setting = Setting::new("statestore.cache.max.bytes", Kin
     .doc("Memory in which the changes of a row wait for the commit, so that only the last is written. With 0, every change is written.");
 pub(crate) const MEMORY: Setting = Setting::new("select.memory.max.bytes", Kind::Long, "1073741824")
     .valid(Valid::AtLeast(1))
-    .doc("Memory for the groups, joins and rows of a bare `SELECT`.");
+    .doc("Memory for the groups, joins and rows of a bare `SELECT`. The default is lower in a process with less than about 2 GiB.");
+/// The default of [`MEMORY`] in a process that is too small for the declared one.
+static FITTED_MEMORY: LazyLock<Option<String>> = LazyLock::new(|| {
+    let share = process_reserves().memory_for(MemoryUse::Query);
+    (share < MEMORY.default.text()?.parse().ok()?).then(|| share.to_string())
+});
 pub(crate) const STALE_ROWS: Setting = Setting::new("select.stale.rows", Kind::String, "warn")
     .valid(Valid::OneOfAnyCase(&["warn", "fail"]))
     .doc("What a bare `SELECT` does if it reads a view or a stored table that has failed, is paused or is behind.");
@@ -142,7 +150,13 @@ impl QuerySettings {
     }
 
     pub(crate) fn text(&self, row: &Setting) -> &str {
-        self.0.get(row.name).map(String::as_str).or(row.default.text()).unwrap_or_default()
+        let fitted = if row.name == MEMORY.name { FITTED_MEMORY.as_deref() } else { None };
+        self.0.get(row.name).map(String::as_str).or(fitted).or(row.default.text()).unwrap_or_default()
+    }
+
+    /// Returns whether the budget of a query comes from the limit of the process.
+    pub(crate) fn has_fitted_memory(&self) -> bool {
+        FITTED_MEMORY.is_some() && !self.is_set(&MEMORY)
     }
 
     pub(crate) fn number(&self, row: &Setting) -> i64 {

@@ -205,6 +205,10 @@ impl SqlSession {
 
     pub(super) fn budget(&self) -> Arc<QueryBudget> {
         let query_bytes = self.settings.text(&MEMORY).parse().unwrap_or(usize::MAX).min(self.memory.query_bytes);
-        QueryBudget::within(MemoryLimits { query_bytes, ..self.memory }, self.topics.stop.clone()).into()
+        let mut limits = MemoryLimits { query_bytes, ..self.memory };
+        if self.settings.has_fitted_memory() {
+            limits.process_bytes = limits.process_bytes.min(self.topics.client.host().reserves.memory_bytes());
+        }
+        QueryBudget::within(limits, self.topics.stop.clone()).into()
     }
 }

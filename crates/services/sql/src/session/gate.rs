@@ -2,6 +2,7 @@
 
 use super::dispatch::SqlSession;
 use crate::budget::MemoryLimits;
+use ottla_host::reserves::MemoryUse;
 use ottla_host::{Host, Monotonic};
 use parking_lot::Mutex;
 use std::pin::pin;
@@ -12,8 +13,6 @@ use tokio::sync::{Notify, Semaphore, SemaphorePermit, oneshot};
 
 /// The memory of one statement.
 const MEMORY_MAX_BYTES: usize = 64 << 20;
-/// The statements of all gates together get this part of the process's memory, and at least the memory of two.
-const PROCESS_MEMORY_PART: usize = 4;
 const QUEUE_MAX: usize = 64;
 /// The time behind the deadline in which a sink can still end its result in its own way.
 const GRACE: Duration = Duration::from_secs(1);
@@ -115,7 +114,7 @@ impl QueryGate {
             stalled: Notify::new(),
         });
         let thread = BusyThread { gate: self, name, deadline: deadline.clone() };
-        let process_bytes = (host.reserves.memory_bytes() / PROCESS_MEMORY_PART).max(2 * MEMORY_MAX_BYTES);
+        let process_bytes = host.reserves.memory_for(MemoryUse::ServedQueries);
         session.memory = MemoryLimits { query_bytes: MEMORY_MAX_BYTES, process_bytes };
         let watched = deadline.clone();
         session.topics.stop = Some(Arc::new(move || watched.stop_reason()));
