@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 pub struct Versions {
     /// None for any node.
     node: Option<BrokerId>,
+    is_retried: bool,
 }
 
 /// What a node says that it serves.
@@ -40,13 +41,19 @@ impl Versions {
     /// The versions of any node.
     #[must_use]
     pub fn any() -> Versions {
-        Versions { node: None }
+        Versions { node: None, is_retried: true }
     }
 
     /// The versions of this node.
     #[must_use]
     pub fn of(node: BrokerId) -> Versions {
-        Versions { node: Some(node) }
+        Versions { node: Some(node), is_retried: true }
+    }
+
+    /// Makes one attempt, so that a node which cannot be reached is an error at once.
+    #[must_use]
+    pub fn once(self) -> Versions {
+        Versions { is_retried: false, ..self }
     }
 }
 
@@ -59,7 +66,12 @@ impl Describe for Versions {
             client_software_version: env!("CARGO_PKG_VERSION").into(),
             ..ApiVersionsRequest::default()
         };
-        let reply = admin.ask(&self.node.map_or(Route::Any, Route::Broker), &request).await?;
+        let route = self.node.map_or(Route::Any, Route::Broker);
+        let reply = if self.is_retried {
+            admin.ask(&route, &request).await?
+        } else {
+            admin.once(None, &route, &request).await?
+        };
         let response = read(&reply)?;
         item("the versions", response.error_code, None)?;
         let mut features: BTreeMap<String, FeatureLevels> = BTreeMap::new();

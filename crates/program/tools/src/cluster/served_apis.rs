@@ -2,8 +2,8 @@
 
 use crate::connection::Trouble;
 use crate::output::{self, json};
-use ottla_client::admin::{Broker, ServedApi, Versions};
-use ottla_client::{Admin, Wait};
+use ottla_client::admin::{Broker, ServedApi, Versions, VersionsDescription};
+use ottla_client::{Admin, OpenError, RequestError, Wait};
 use ottla_host::CollectTree;
 use ottla_messages::api::{API_TABLE, ApiKey};
 use serde_json::{Value, json};
@@ -14,12 +14,22 @@ pub(super) fn print(admin: &Admin, node: &Broker) {
     let Broker { id, host, port, rack, is_fenced } = node;
     let rack = rack.as_deref().unwrap_or("null");
     let name = format!("{host}:{port} (id: {id} rack: {rack} isFenced: {is_fenced})");
-    let versions = admin.describe(Versions::of(*id)).wait();
+    let versions = describe(admin, node);
     let apis = || versions.as_ref().ok().map(|versions| versions.apis.iter().copied().map(as_json).collect::<Value>());
     json::item(|| json!({ "id": id.0, "host": host, "port": port, "apis": apis() }));
     match versions {
         Ok(versions) => output::line(format_args!("{name} -> (\n\t{}\n)", lines(&versions.apis).join(",\n\t"))),
         Err(error) => output::problem(format_args!("{name} -> ERROR: {}", Trouble::from(error))),
+    }
+}
+
+/// Does not wait for a node that refuses, because health checks call the tool where advertised addresses cannot be reached.
+/// A tool's first attempt to connect is short, so a slow node gets a second one.
+fn describe(admin: &Admin, node: &Broker) -> Result<VersionsDescription, RequestError> {
+    let attempt = || admin.describe(Versions::of(node.id).once()).wait();
+    match attempt() {
+        Err(RequestError::Unreachable(error)) if matches!(*error, OpenError::TimedOut { .. }) => attempt(),
+        described => described,
     }
 }
 
