@@ -73,6 +73,8 @@ lines! {
     share_skips: Vec<ShareSkips> = "share-skips",
     /// The logs that it has set aside.
     strays: Option<StrayLogs> = "strays",
+    /// Why its data ends with its container although a volume is mounted, and the remedy.
+    unused_mount: Option<String> = "unused-mount",
     /// Why Strimzi's storage quota holds its producers.
     storage_quota: Option<String> = "storage-quota",
     /// The partition, the target and the error of a move between its log directories.

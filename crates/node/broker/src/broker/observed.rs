@@ -99,6 +99,11 @@ impl Broker {
         self.server.cx.timings.server_outages.get_or_init(|| list);
     }
 
+    /// Lets the survey of health see that the data is not on the volume of its container. `cause` includes the remedy.
+    pub fn report_unused_mount(&self, cause: &str) {
+        self.server.cx.timings.unused_mount.get_or_init(|| cause.to_owned());
+    }
+
     /// Starts to send traces, if the settings name a collector.
     pub(super) fn trace_to(&mut self, collector: Option<Collector>) {
         let Some(collector) = collector else { return };

@@ -46,6 +46,8 @@ pub(crate) struct Timings {
     traces: OnceLock<Arc<Traces>>,
     /// Lists the other servers of this process that are down.
     pub(crate) server_outages: OnceLock<fn() -> Vec<String>>,
+    /// Why the data ends with the container of this process.
+    pub(crate) unused_mount: OnceLock<String>,
 }
 
 /// The stages of one kind of request, in microseconds.
@@ -68,6 +70,7 @@ impl Timings {
     pub(crate) fn new(started: WallClock) -> Timings {
         Timings {
             server_outages: OnceLock::new(),
+            unused_mount: OnceLock::new(),
             started,
             sampler: Sampler::default(),
             kinds: Default::default(),

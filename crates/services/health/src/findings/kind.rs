@@ -87,6 +87,8 @@ kinds! {
     DiskMoveFailed = "disk-move-failed",
     /// A broker has logs that the cluster does not assign to it.
     StrayLogs = "stray-logs",
+    /// The data of a broker ends with its container, although a volume is mounted.
+    MountUnused = "mount-unused",
     /// A broker does not use its changed certificate files.
     CertificateRefused = "certificate-refused",
     /// A listener's certificate ends soon, or has ended.

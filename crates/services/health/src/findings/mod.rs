@@ -7,6 +7,7 @@ mod disks;
 mod finding;
 mod groups;
 mod kind;
+mod mounts;
 mod queries;
 mod quorum;
 mod readers;
@@ -49,6 +50,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     condition::memory,
     condition::telemetry,
     condition::moves,
+    mounts::unused,
     quorum::incomplete,
     quorum::without_vote,
     timings::certificates,

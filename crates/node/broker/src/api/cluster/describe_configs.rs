@@ -237,6 +237,7 @@ fn condition(cx: &RequestContext) -> BrokerCondition {
         journal_bytes: others.as_ref().map(|others| others.journal_bytes.cast_signed()),
         strays: others
             .and_then(|it| Some(StrayLogs { count: it.strays.len(), example: text(&it.strays.first()?.path) })),
+        unused_mount: cx.timings.unused_mount.get().cloned(),
         storage_quota: cx.access.quotas.cause_of_hold(),
         failed_move: storage.moves().failure(),
         schema_check: cx.partitions.schema_trouble(),

@@ -38,6 +38,7 @@ impl Step {
             | Kind::TelemetryLost
             | Kind::ServerDown
             | Kind::StrayLogs
+            | Kind::MountUnused
             | Kind::IdsFilling
             | Kind::IdsFull
             | Kind::ClockWrong
