@@ -7,7 +7,6 @@ mod tree;
 
 use crate::package::{Options, VERSION, archive, binary, licences, shell};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use system::System;
 use tree::Tree;
 
@@ -22,7 +21,6 @@ pub fn image(root: &Path, words: &[&str]) -> Result<String, String> {
     let tag = if has_java { format!("{VERSION}-java") } else { VERSION.to_owned() };
     // A missing package must not show up only after the long build.
     let system = System::find(std::env::var_os(SYSTEM_VARIABLE).map_or_else(|| "/".into(), PathBuf::from))?;
-    shell::run(Command::new("zstd").arg("--version"))?;
     let (epoch, work) = (archive::epoch(root)?, options.out.join("image.partial"));
     shell::remove(&work)?;
     let program = binary::program(root, &options, &work)?.stripped;
@@ -39,7 +37,7 @@ pub fn image(root: &Path, words: &[&str]) -> Result<String, String> {
     tree.pack(&layer, epoch)?;
     let layout = work.join("layout");
     let variant = oci::Variant { tag: &tag, variables: if has_java { &java::VARIABLES } else { &[] } };
-    let digest = oci::write(&layout, &layer, &variant, if is_static { 19 } else { 1 }, epoch)?;
+    let digest = oci::write(&layout, &layer, &variant, if is_static { 9 } else { 1 }, epoch)?;
     let file = options.out.join(format!("ottla-{tag}-image-{}.tar", oci::architecture()));
     archive::settle(&layout, epoch)?;
     archive::tar(&layout, &file, epoch)?;

@@ -1,7 +1,7 @@
 //! The image layout of the Open Container Initiative, with the `manifest.json` that older releases of Docker read instead.
 
 use super::tree::USER;
-use crate::package::{VERSION, shell};
+use crate::package::{VERSION, archive, shell};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
@@ -57,14 +57,13 @@ pub(super) fn write(
     let tag = variant.tag;
     let created = shell::run(Command::new("date").args(["--utc", &format!("--date=@{epoch}"), "+%FT%TZ"]))?;
     let config = Blob::of_json(layout, &config(&sha256(layer)?, created.trim(), variant.variables))?;
-    // Zstandard makes the layer a fifth smaller than gzip does.
-    shell::run(Command::new("zstd").args(["--quiet", "--single-thread", "--rm", &format!("-{level}")]).arg(layer))?;
-    let layer = Blob::of_file(layout, &layer.with_added_extension("zst"))?;
+    // Docker reads Zstandard only from release 23 on.
+    let layer = Blob::of_file(layout, &archive::gzip(layer, level)?)?;
     let manifest = json!({
         "schemaVersion": 2,
         "mediaType": format!("{MEDIA_TYPE}.manifest.v1+json"),
         "config": config.descriptor("config.v1+json"),
-        "layers": [layer.descriptor("layer.v1.tar+zstd")],
+        "layers": [layer.descriptor("layer.v1.tar+gzip")],
     });
     let manifest = Blob::of_json(layout, &manifest)?;
     let mut entry = manifest.descriptor("manifest.v1+json");
@@ -94,12 +93,26 @@ fn config(layer_sum: &str, created: &str, variables: &[&str]) -> Value {
             "WorkingDir": "/home/appuser",
             "Env": environment,
             "Cmd": ["/etc/kafka/docker/run"],
+            "Healthcheck": health_check(),
             "ExposedPorts": {"9092/tcp": {}},
             "Volumes": {"/etc/kafka/secrets": {}, "/mnt/shared/config": {}, "/var/lib/kafka/data": {}},
             "Labels": {"org.opencontainers.image.title": "ottla", "org.opencontainers.image.version": VERSION},
         },
         "rootfs": {"type": "layers", "diff_ids": [format!("sha256:{layer_sum}")]},
         "history": [{"created": created, "created_by": "cargo xtask image"}],
+    })
+}
+
+/// Docker before release 25 runs the first check after a whole interval, so the interval is short. A check in a compose file
+/// inherits the times that it does not name. So a failure takes 90 s to count, as with Docker's defaults.
+fn health_check() -> Value {
+    const SECOND_NS: u64 = 1_000_000_000;
+    json!({
+        "Test": ["CMD", "/usr/bin/ottla", "container", "health"],
+        "Interval": 3 * SECOND_NS,
+        "StartInterval": SECOND_NS / 2,
+        "StartPeriod": 120 * SECOND_NS,
+        "Retries": 30,
     })
 }
 

@@ -8,8 +8,8 @@ use std::process::Command;
 /// The user of Kafka's images, `appuser`.
 pub(super) const USER: u32 = 1000;
 
-/// Folders that belong to the user, with their content. The group root may write there too, so any user id can run the image.
-const WRITABLE: [&str; 13] = [
+/// Folders that belong to the user, with their content. The group root may write there too.
+const WRITABLE: [&str; 15] = [
     "bitnami/kafka",
     "etc/confluent",
     "etc/kafka",
@@ -21,10 +21,30 @@ const WRITABLE: [&str; 13] = [
     "mnt/shared/config",
     "opt/bitnami/kafka",
     "opt/kafka",
+    "tmp/kafka-logs",
+    "tmp/kraft-combined-logs",
     "usr/logs",
     "var/lib/kafka",
 ];
-const EMPTY: [&str; 20] = [
+/// Where a start writes data and settings, as whichever user. A new named volume takes the owner and the mode of its folder.
+const OPEN_TO_ALL: [&str; 15] = [
+    "bitnami/kafka",
+    "bitnami/kafka/data",
+    "etc/kafka",
+    "etc/kafka-connect",
+    "etc/kafka-rest",
+    "etc/schema-registry",
+    "home/appuser",
+    "kafka",
+    "kafka/data",
+    "opt/bitnami/kafka/config",
+    "opt/kafka/config/server.properties",
+    "tmp/kafka-logs",
+    "tmp/kraft-combined-logs",
+    "var/lib/kafka",
+    "var/lib/kafka/data",
+];
+const EMPTY: [&str; 21] = [
     "bitnami/kafka/config",
     "bitnami/kafka/data",
     "dev",
@@ -41,19 +61,22 @@ const EMPTY: [&str; 20] = [
     "proc",
     "root",
     "sys",
-    "tmp",
+    "tmp/kafka-logs",
+    "tmp/kraft-combined-logs",
     "usr/logs",
     "usr/sbin",
     "var/lib/kafka/data",
 ];
 /// Links and their targets.
-const LINKS: [(&str, &str); 8] = [
+const LINKS: [(&str, &str); 10] = [
     ("bin", "usr/bin"),
     ("sbin", "usr/sbin"),
     // Confluent's `sh` is Bash, and passes on variables with a dash in their names.
     ("usr/bin/sh", "bash"),
     ("usr/bin/ub", "cub"),
     ("etc/confluent/docker/bash-config", "../../kafka/docker/bash-config"),
+    ("entrypoint.sh", "opt/bitnami/scripts/kafka/entrypoint.sh"),
+    ("run.sh", "opt/bitnami/scripts/kafka/run.sh"),
     ("kafka/bin", "../opt/kafka/bin"),
     ("opt/bitnami/kafka/bin", "../../kafka/bin"),
     // Apache's image works in `/`, and health checks call `./opt/kafka/bin/…`.
@@ -103,6 +126,7 @@ impl Tree {
         archive::settle(&self.dir, epoch)?;
         shell::run(Command::new("chmod").arg("1777").arg(self.dir.join("tmp")))?;
         shell::run(Command::new("chmod").args(["-R", "g+w"]).args(WRITABLE).current_dir(&self.dir))?;
+        shell::run(Command::new("chmod").arg("o+w").args(OPEN_TO_ALL).current_dir(&self.dir))?;
         let is_writable = |path: &String| WRITABLE.iter().any(|dir| Path::new(path).starts_with(dir));
         let (of_user, of_root): (Vec<String>, Vec<String>) = list(&self.dir, &[])?.into_iter().partition(is_writable);
         for (action, owner, paths) in [("--create", 0, of_root), ("--append", USER, of_user)] {

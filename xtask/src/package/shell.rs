@@ -7,9 +7,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 /// Programs that a machine with a Rust toolchain may lack, and the Debian package of each.
-const PACKAGES: [(&str, &str); 9] = [
+const PACKAGES: [(&str, &str); 8] = [
     ("python3", "python3"),
-    ("zstd", "zstd"),
     ("rpmbuild", "rpm"),
     ("dpkg-deb", "dpkg"),
     ("objcopy", "binutils"),

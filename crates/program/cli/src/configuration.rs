@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Begin the settings of the servers that run in a broker's process.
-pub(crate) const BESIDE: [&str; 5] =
-    ["schema.registry.", "ottla.console.", "ottla.rest.", "ottla.connect.", "ottla.quick."];
+pub(crate) const BESIDE: [&str; 6] =
+    ["schema.registry.", "ottla.console.", "ottla.rest.", "ottla.connect.", "ottla.quick.", "ottla.postgresql."];
 
 /// Returns whether the lake of a node reads a setting. The broker has the defaults of the topics' settings.
 pub(crate) fn is_of_lake(name: &str) -> bool {
@@ -21,7 +21,11 @@ pub(crate) fn is_of_lake(name: &str) -> bool {
 
 /// Reads a properties file, puts the overrides over it and checks every setting of the broker.
 pub(crate) fn load(file: &Path, overrides: &[String]) -> Result<BrokerConfig, Failure> {
-    let mut settings = settings(file, overrides)?;
+    of_broker(settings(file, overrides)?)
+}
+
+/// Checks the settings of the broker, and leaves out those of the servers beside it.
+pub(crate) fn of_broker(mut settings: BTreeMap<String, String>) -> Result<BrokerConfig, Failure> {
     settings.retain(|name, _| !BESIDE.iter().any(|prefix| name.starts_with(prefix)) && !is_of_lake(name));
     settings.retain(|name, _| !name.starts_with(ottla_backup::settings::PREFIX));
     checked(&settings)

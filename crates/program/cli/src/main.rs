@@ -8,10 +8,13 @@ mod server;
 mod tools;
 
 use arguments::{Arguments, Command};
+use container::{RunningServer, ServerRole};
 use failure::Failure;
 use ottla_host::real::platform::refuse_huge_pages;
 use ottla_host::real::refuse_name_plugins;
 use ottla_tools::{connection, failure, output, properties, text, when};
+use server::OwnProcess;
+use server::connect::WorkerArguments;
 use server::{QuickStart, Started};
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -41,7 +44,7 @@ fn run(arguments: Arguments) -> Result<(), Failure> {
         None => server::quick_start(&arguments.quick),
         Some(Command::Start(start)) => server::quick_start(&start),
         Some(Command::Server(server)) => server::from_file(&server),
-        Some(Command::Container(arguments)) => container::run(&arguments),
+        Some(Command::Container(arguments)) => container::run(&arguments, server_of),
         Some(Command::ServerStop(stop)) => server::stop(&stop, started),
         Some(Command::Secure(secure)) => tools::secure::run(&secure),
         Some(Command::ConnectDistributed(arguments)) => server::connect::distributed(&arguments),
@@ -72,6 +75,20 @@ fn started(line: Vec<OsString>) -> Option<Started> {
         Some(Command::Container(step)) => step.server().map(Started::FromFile),
         Some(_) => None,
     }
+}
+
+/// Returns the server that a process of this program runs; None if it runs a tool.
+fn server_of(process: &OwnProcess) -> Option<RunningServer> {
+    let OwnProcess { line, directory, .. } = process;
+    let of_worker = |worker: &WorkerArguments| configuration::settings(&directory.join(&worker.file), &[]);
+    let (role, settings) = match arguments::parse(line.clone()).ok()?.command {
+        Some(Command::ConnectDistributed(worker)) => (ServerRole::Worker, of_worker(&worker)),
+        Some(Command::ConnectStandalone(standalone)) => (ServerRole::Worker, of_worker(&standalone.worker)),
+        Some(Command::SchemaRegistry(registry)) => (ServerRole::Registry, registry.settings(directory)),
+        Some(Command::KafkaRest(proxy)) => (ServerRole::Proxy, proxy.settings(directory)),
+        Some(_) | None => (ServerRole::Node, started(line.clone())?.settings(directory)),
+    };
+    Some(RunningServer { role, settings })
 }
 
 /// A process with several nodes is no broker: it starts a process for each, and ends when the last of them has stopped.

@@ -27,7 +27,8 @@ pub(super) fn if_new(sources: &Sources<'_>, image: Image, file: &Path) -> Result
             }
             let user = rustix::process::getuid().as_raw();
             return Err(Failure::new(format!(
-                "{dir} is not writable for user {user}: give the volume to this user, or run the container as its owner"
+                "{dir} is not writable for user {user}: mount a volume there that belongs to this user, or run the container \
+                 as the volume's owner"
             )));
         }
         if let Some(meta) = sources.properties(&Path::new(dir).join("meta.properties"))? {

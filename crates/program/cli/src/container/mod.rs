@@ -2,10 +2,14 @@
 
 mod apache;
 mod bitnami;
+mod data;
+mod debezium;
 mod disk;
 mod format;
+mod health;
 mod http_server;
 mod levels;
+mod mounts;
 mod ready;
 mod settings;
 mod single;
@@ -15,13 +19,15 @@ mod topics;
 mod variables;
 mod zookeeper;
 
+pub(crate) use health::{RunningServer, ServerRole};
+
 use crate::failure::{Failure, While};
-use crate::output;
 use crate::server::{self, LogFormat, OnReady, ServerArguments};
+use crate::{configuration, output};
 use disk::Disk;
 use http_server::ServerImage;
 use ottla_logging::LEVELS;
-use sources::{Image, Sources};
+use sources::{Files, Image, Sources};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use variables::Variables;
@@ -70,24 +76,30 @@ enum Step {
     Launch,
     /// Format new volumes and serve from /opt/kafka/custom-config, as Strimzi's script `kafka_run.sh` does.
     Strimzi,
+    /// Exit with 0 if the servers of this container are ready. This is the image's health check.
+    Health,
 }
 
 impl Arguments {
     /// Returns how the step runs a node, or None if it runs none.
     pub(crate) fn server(&self) -> Option<ServerArguments> {
+        Some(ServerArguments::of_file(&self.server_file()?, self.log_format))
+    }
+
+    fn server_file(&self) -> Option<PathBuf> {
         let file = match &self.step {
             Step::Run => Path::new(FINAL_FILE),
             Step::Start { config } => config,
             Step::Launch => Path::new(CONFLUENT_FILE),
             Step::Strimzi => Path::new(strimzi::SERVER_FILE),
-            Step::Setup { .. } | Step::Configure => return None,
+            Step::Setup { .. } | Step::Configure | Step::Health => return None,
         };
-        Some(ServerArguments::of_file(file, self.log_format))
+        Some(disk::written(file))
     }
 }
 
 /// Runs one step.
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
+pub(crate) fn run(arguments: &Arguments, server_of: health::ServerOf) -> Result<(), Failure> {
     let variables = Variables::of_process();
     let topics = topics::wanted(&variables)?;
     let sources = |defaults: &Path, mounted: &Path| Sources {
@@ -97,7 +109,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         mounted_file: mounted.join(FILE_NAME),
     };
     let usual = sources(DEFAULT_DIR.as_ref(), MOUNTED_DIR.as_ref());
-    if !matches!(arguments.step, Step::Strimzi | Step::Start { .. }) {
+    if !matches!(arguments.step, Step::Strimzi | Step::Start { .. } | Step::Health) {
         let (image, warnings) = http_server::choose(&usual);
         warn(&warnings);
         if let Some(image) = image {
@@ -110,16 +122,29 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             set_up(&sources(default_configs_dir, mounted_configs_dir), &final_configs_dir.join(FILE_NAME))?;
         }
         Step::Configure => configure(&usual, Image::Confluent, CONFLUENT_FILE.as_ref())?,
-        Step::Launch => format::if_new(&usual, Image::Confluent, CONFLUENT_FILE.as_ref())?,
+        Step::Launch => format::if_new(&usual, Image::Confluent, &disk::written(CONFLUENT_FILE.as_ref()))?,
+        Step::Health => return health::check(&usual, server_of),
         Step::Strimzi => return strimzi::run(&variables, arguments.log_format),
         Step::Start { .. } => {}
     }
-    let Some(server) = arguments.server() else { return Ok(()) };
+    let Some(file) = arguments.server_file() else { return Ok(()) };
     let (levels, warnings) = levels::directives(&variables, "KAFKA_");
     warn(&warnings);
+    let unused_mount = unused_mount(&file)?;
     let expects_zookeeper = zookeeper::is_expected(&variables);
-    let announce: OnReady = Box::new(move |node, id| ready::announce(node, id, &topics, expects_zookeeper));
-    server::from_file_with(&server, &levels, Some(announce))
+    let announce: OnReady = Box::new(move |node, id| {
+        unused_mount.iter().for_each(|cause| node.report_unused_mount(cause));
+        ready::announce(node, id, &topics, expects_zookeeper);
+    });
+    server::from_file_with(&ServerArguments::of_file(&file, arguments.log_format), &levels, Some(announce))
+}
+
+/// Warns if the node's data is not on the user's volume, and returns the cause.
+fn unused_mount(file: &Path) -> Result<Option<String>, Failure> {
+    let config = configuration::load(file, &[])?;
+    let cause = data::unused_mount(&Disk, &[config.log_dirs, vec![config.metadata_log_dir]].concat());
+    cause.iter().for_each(|cause| output::note(format_args!("WARN The data will end with the container. {cause}")));
+    Ok(cause)
 }
 
 /// The server replaces this process, so that it gets the container's signals.
@@ -139,14 +164,18 @@ fn run_http_server(arguments: &Arguments, sources: &Sources<'_>, image: &ServerI
     let (levels, warnings) = levels::directives(sources.variables, image.prefix);
     warn(&warnings);
     let mut command = server::own_command(image.command, arguments.log_format)?;
-    command.arg(file).env(LEVELS, sources.variables.get(LEVELS).unwrap_or(&levels));
+    command.arg(disk::written(&file)).env(LEVELS, sources.variables.get(LEVELS).unwrap_or(&levels));
+    // On a read-only root, the state of queries and other temporary files go to the volume, which these servers do not need.
+    if !Disk.is_writable(&std::env::temp_dir()) {
+        command.env("TMPDIR", data::VOLUME);
+    }
     Err(command.exec()).during(|| format!("start {}", image.command))
 }
 
 fn set_up(sources: &Sources<'_>, file: &Path) -> Result<(), Failure> {
     let image = sources.image();
     configure(sources, image, file)?;
-    format::if_new(sources, image, file)
+    format::if_new(sources, image, &disk::written(file))
 }
 
 fn configure(sources: &Sources<'_>, image: Image, file: &Path) -> Result<(), Failure> {

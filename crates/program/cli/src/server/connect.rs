@@ -35,7 +35,7 @@ const QUICK: [(&str, &str); 8] = [
 #[derive(clap::Args, Debug)]
 pub(crate) struct WorkerArguments {
     /// The worker's properties file.
-    file: PathBuf,
+    pub(crate) file: PathBuf,
     /// How log lines look.
     #[arg(long, value_enum, default_value_t)]
     log_format: LogFormat,
@@ -48,7 +48,7 @@ pub(crate) struct WorkerArguments {
 #[derive(clap::Args, Debug)]
 pub(crate) struct StandaloneArguments {
     #[command(flatten)]
-    worker: WorkerArguments,
+    pub(crate) worker: WorkerArguments,
     /// A file for each connector: properties or JSON.
     connectors: Vec<PathBuf>,
 }

@@ -17,6 +17,8 @@ mod logging;
 mod logins;
 mod nodes;
 mod outages;
+mod peer_names;
+mod processes;
 mod quick;
 pub(crate) mod registry;
 pub(crate) mod rest;
@@ -27,6 +29,7 @@ mod systemd;
 
 pub(crate) use daemon::command as own_command;
 pub(crate) use logging::{LogFormat, start as start_logging};
+pub(crate) use processes::{OwnProcess, own_processes};
 pub(crate) use serve::OnReady;
 pub(crate) use service::ServiceArguments;
 pub(crate) use stop::{StopArguments, stop};
@@ -116,6 +119,16 @@ pub(crate) enum Started {
     Quickly(QuickStart),
     /// From a properties file.
     FromFile(ServerArguments),
+}
+
+impl Started {
+    /// Returns the settings of a broker that was started in a directory.
+    pub(crate) fn settings(&self, directory: &Path) -> Result<service::Settings, Failure> {
+        match self {
+            Started::Quickly(quick) => quick::settings(quick),
+            Started::FromFile(server) => configuration::settings(&directory.join(server.file()?), &server.overrides),
+        }
+    }
 }
 
 /// Runs the broker that needs no configuration.

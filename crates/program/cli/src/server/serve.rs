@@ -4,7 +4,7 @@ use super::banner::{Banner, Line};
 use super::beside::{Beside, Node, Quick, Services};
 use super::demo::Demo;
 use super::holder::holder;
-use super::{console, health, outages, registry, systemd};
+use super::{console, health, outages, peer_names, registry, systemd};
 use crate::failure::{Failure, While};
 use crate::tools::storage;
 use ottla_broker::broker::StartProgress;
@@ -68,6 +68,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
         broker.add_metrics(Box::new(ProcessMetrics));
         health::add_metric(&own, &broker);
         broker.report_outages(outages::list);
+        peer_names::keep_resolved(&host, &own, &broker);
         ottla_web::audit::share_trail(broker.audit_trail());
         let node = Node { config: &own, broker: &broker, host: &host };
         let ended = Box::pin(serve_beside(node, start, formatted, signal)).await;

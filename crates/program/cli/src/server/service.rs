@@ -12,7 +12,7 @@ use ottla_metadata::BrokerConfig;
 use ottla_web::login::StoredUsers;
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -84,6 +84,11 @@ pub(super) struct Embedded {
 }
 
 impl ServiceArguments {
+    /// Returns the settings of a server that was started in a directory.
+    pub(crate) fn settings(&self, directory: &Path) -> Result<Settings, Failure> {
+        configuration::settings(&directory.join(&self.file), &self.overrides)
+    }
+
     /// Runs the server of the subcommand `name`, here or in the background.
     pub(super) fn run<S: Service>(&self, name: &str) -> Result<(), Failure> {
         let source = configuration::resolved(&configuration::settings(&self.file, &self.overrides)?)?;

@@ -1,16 +1,11 @@
 //! `ottla server-stop`: asks the brokers on this machine to stop, as `kafka-server-stop` does.
 
-use super::{Started, quick};
-use crate::configuration;
+use super::{OwnProcess, Started, own_processes};
 use crate::failure::{Failure, While};
 use crate::output;
-use rustix::process::{Pid, Signal, getpid, getuid, kill_process};
+use rustix::process::{Pid, Signal, kill_process};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fs;
-use std::os::unix::ffi::OsStringExt;
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
 
 /// Signals that `SIGNAL` may name, as `kill -s` does.
 const SIGNALS: [(&str, Signal); 5] = [
@@ -86,55 +81,20 @@ fn is_chosen(arguments: &StopArguments, settings: &BTreeMap<String, String>) -> 
     }
 }
 
-/// The brokers of this user, told by the program that a process runs and by its arguments.
+/// The brokers of this user. Their settings are empty if their files cannot be read any more.
 fn running(reads: Reads) -> std::io::Result<Vec<Running>> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir("/proc")?.flatten() {
-        let id = entry.file_name().to_str().and_then(|name| name.parse().ok()).and_then(Pid::from_raw);
-        let Some(process) = id.filter(|id| *id != getpid()) else { continue };
-        let is_own = entry.metadata().is_ok_and(|process| process.uid() == getuid().as_raw());
-        if !is_own || !runs_this_program(&entry.path()) {
-            continue;
-        }
-        // A process that ends meanwhile is none to stop.
-        let Ok(line) = fs::read(entry.path().join("cmdline")) else { continue };
-        let directory = fs::read_link(entry.path().join("cwd")).unwrap_or_default();
-        let started = reads(words(&line));
-        found.extend(started.map(|started| Running { process, settings: settings_of(&started, &directory) }));
-    }
-    Ok(found)
-}
-
-/// Whether a process runs this file, or another version of it: an upgrade replaces the file of a running broker.
-fn runs_this_program(process: &Path) -> bool {
-    let file = |path: &Path| fs::metadata(path).map(|file| (file.dev(), file.ino())).ok();
-    let Ok(program) = fs::read_link(process.join("exe")) else { return false };
-    let name = program.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-    let is_same = file(&process.join("exe")).is_some_and(|running| file(Path::new("/proc/self/exe")) == Some(running));
-    is_same || name.trim_end_matches(" (deleted)") == "ottla"
-}
-
-/// The words of a command line as `/proc` has it.
-fn words(line: &[u8]) -> Vec<OsString> {
-    let line = line.strip_suffix(b"\0").unwrap_or(line);
-    line.split(|byte| *byte == 0).map(|word| OsString::from_vec(word.to_vec())).collect()
-}
-
-/// The settings of a broker that was started in a directory. They are empty if its file cannot be read any more.
-fn settings_of(started: &Started, directory: &Path) -> BTreeMap<String, String> {
-    let settings = match started {
-        Started::Quickly(quick) => quick::settings(quick),
-        Started::FromFile(server) => {
-            server.file().and_then(|file| configuration::settings(&directory.join(file), &server.overrides))
-        }
+    let broker = |process: OwnProcess| {
+        let settings = reads(process.line)?.settings(&process.directory).unwrap_or_default();
+        Some(Running { process: process.id, settings })
     };
-    settings.unwrap_or_default()
+    Ok(own_processes()?.into_iter().filter_map(broker).collect())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Started, StopArguments, is_chosen, settings_of, signal, words};
+    use super::{Started, StopArguments, is_chosen, signal};
     use crate::server::ServerArguments;
+    use crate::server::processes::words;
     use clap::{Args, FromArgMatches};
     use rustix::process::Signal;
     use std::path::Path;
@@ -142,7 +102,7 @@ mod tests {
     fn chosen(started: &Started, directory: &Path, node_id: Option<&str>, process_role: Option<&str>) -> bool {
         let arguments =
             StopArguments { node_id: node_id.map(str::to_owned), process_role: process_role.map(str::to_owned) };
-        is_chosen(&arguments, &settings_of(started, directory))
+        is_chosen(&arguments, &started.settings(directory).unwrap_or_default())
     }
 
     fn from_file(overrides: &[&str]) -> Started {

@@ -100,7 +100,10 @@ fn entrance(service: Arc<Service>, origin: &Origin) -> Result<Entrance, String> 
     let tls =
         has_key.then(|| TlsSettings::read(&setting).map(Renewed::server)).transpose().map_err(|why| why.to_string())?;
     tls.iter().try_for_each(|tls| tls.get(&service.host).map(drop)).map_err(|why| why.to_string())?;
-    let requirement = service.requirement(origin)?;
+    let requirement = service.requirement(origin).map_err(|why| {
+        let anonymous = ". To admit everybody, set ottla.anonymous.enable=true, in a node behind ottla.rest.";
+        if service.logins.is_unrestricted() { why + anonymous } else { why }
+    })?;
     if requirement == LoginRequirement::Login && tls.is_none() && !is_loopback(&origin.host) {
         return Err(
             "passwords would cross the network in the clear; set ssl.keystore.location, or listen on localhost"

@@ -1,7 +1,9 @@
-use super::{Files, Image, Plan, Settings, Sources, plan, text};
+use super::{Image, Plan, Settings, Sources, plan, text};
 use crate::configuration;
 use crate::container::bitnami::scram_users;
+use crate::container::data::unused_mount;
 use crate::container::http_server::choose;
+use crate::container::sources::Files;
 use crate::container::variables::Variables;
 use crate::container::zookeeper::refuse_data;
 use crate::failure::Failure;
@@ -11,6 +13,7 @@ const NODE: &str = "KAFKA_PROCESS_ROLES=broker";
 const BITNAMI: &str = "KAFKA_CFG_PROCESS_ROLES=broker,controller KAFKA_CFG_NODE_ID=0 \
     KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=0@kafka:9093 KAFKA_CFG_CONTROLLER_LISTENER_NAMES=CONTROLLER";
 const ZOOKEEPER: &str = "KAFKA_ZOOKEEPER_CONNECT=zookeeper:2181/kafka";
+const MOUNT_TABLE: &str = "/proc/self/mountinfo";
 const MOUNTED: &str = "/mnt/shared/config/server.properties";
 
 /// Paths with their content. A directory with the content `read-only` cannot be written.
@@ -141,15 +144,67 @@ fn secrets_that_kafka_would_not_read_change_no_setting() {
     assert_eq!(added(variables, &[("/etc/kafka/secrets/k.jks", "")]), ["ssl.keystore.location=/own"]);
 }
 
+/// Returns a table with the root, the image's anonymous volume, and then the user's volumes at these paths.
+fn mounts(points: &str) -> String {
+    let anonymous = format!("/var/lib/docker/volumes/{}/_data /var/lib/kafka/data", "0f".repeat(32));
+    let named = points.split_whitespace().map(|point| format!("/var/lib/docker/volumes/shop/_data {point}"));
+    let all = ["/ /".to_owned(), anonymous].into_iter().chain(named);
+    all.map(|mount| format!("30 20 8:1 {mount} rw,relatime master:1 - ext4 /dev/sda1 rw\n")).collect()
+}
+
+#[test]
+fn mount_for_data_is_reported_if_the_data_ends_with_the_container() {
+    for (points, dir, start) in [
+        ("", "/var/lib/kafka/data", "nothing"),
+        ("/var/lib/kafka/data /data", "/var/lib/kafka/data/logs", "nothing"),
+        ("/etc/kafka/secrets /scripts /opt/kafka/logs", "/tmp/kafka-logs", "nothing"),
+        ("/var/lib/kafka", "/var/lib/kafka/logs", "nothing"),
+        ("/var/lib/kafka", "/var/lib/kafka/data", "The volume at /var/lib/kafka is hidden"),
+        ("/var/lib/kafka/data", "/tmp/kafka-logs", "The volume at /var/lib/kafka/data is not used"),
+        ("/bitnami", "/var/lib/kafka/data", "The volume at /bitnami is not used"),
+        ("/var/kafka-data", "/var/lib/kafka/data", "The volume at /var/kafka-data is not used"),
+        ("/var/lib/kafka/data", "/tmp/ottla-logs", "/var/lib/kafka/data was not writable"),
+    ] {
+        let cause = unused_mount(&Fake(&[(MOUNT_TABLE, &mounts(points))]), &[dir.to_owned()]);
+        assert!(cause.as_deref().unwrap_or("nothing").starts_with(start), "{points} and {dir}: {cause:?}");
+    }
+}
+
+#[test]
+fn debeziums_id_and_role_make_a_node_of_a_cluster() {
+    let (one, three) =
+        ("KAFKA_CONTROLLER_QUORUM_VOTERS=2@b:9093", "KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093,3@c:9093");
+    for (variables, expected) in [
+        (format!("{three} NODE_ID=2"), "2 broker,controller PLAINTEXT://:9092,CONTROLLER://:9093"),
+        (format!("{one} NODE_ID=2 NODE_ROLE=controller"), "2 controller CONTROLLER://:9093"),
+        (format!("{one} BROKER_ID=4 NODE_ROLE=broker"), "4 broker PLAINTEXT://:9092"),
+        (
+            format!("{one} NODE_ID=2 NODE_ROLE=combined"),
+            "2 broker,controller PLAINTEXT://:9092,CONTROLLER://127.0.0.1:9093",
+        ),
+    ] {
+        let settings = settings(&variables, &[]);
+        assert_eq!(["node.id", "process.roles", "listeners"].map(|name| &*settings[name]).join(" "), expected);
+        configuration::checked(&settings).unwrap();
+    }
+}
+
+#[test]
+fn single_node_of_debezium_keeps_the_id_of_its_data() {
+    let data = [("/var/lib/kafka/data/meta.properties", "node.id=1")];
+    assert_eq!(settings("NODE_ID=5 KAFKA_NUM_PARTITIONS=2", &data)["node.id"], "1");
+}
+
 #[test]
 fn data_is_where_the_volume_is() {
     let dir =
         |variables: &str, files: &[(&str, &str)]| settings(variables, files).remove("log.dirs").unwrap_or_default();
     assert_eq!(dir(NODE, &[]), "/var/lib/kafka/data");
     assert_eq!(dir(BITNAMI, &[]), "/bitnami/kafka/data");
-    assert_eq!(dir(NODE, &[("/tmp/kraft-combined-logs", "")]), "/tmp/kraft-combined-logs");
+    assert_eq!(dir(NODE, &[("/tmp/kraft-combined-logs", "")]), "/var/lib/kafka/data");
+    assert_eq!(dir(NODE, &[(MOUNT_TABLE, &mounts("/tmp/kraft-combined-logs"))]), "/tmp/kraft-combined-logs");
     assert_eq!(
-        dir(NODE, &[("/tmp/kafka-logs", ""), ("/var/lib/kafka/data/meta.properties", "")]),
+        dir(NODE, &[(MOUNT_TABLE, &mounts("/tmp/kafka-logs")), ("/var/lib/kafka/data/meta.properties", "")]),
         "/var/lib/kafka/data"
     );
     assert_eq!(dir(&format!("{NODE} KAFKA_LOG_DIR=/own"), &[]), "");
@@ -158,10 +213,9 @@ fn data_is_where_the_volume_is() {
 #[test]
 fn only_apaches_start_goes_on_without_its_empty_volume() {
     let locked = [("/var/lib/kafka/data", "read-only"), ("/var/lib/kafka/data/meta.properties", "")];
-    // The warning stays after a restart, also if the volume has become writable.
+    // The data stays there after a restart, also if the volume has become writable.
     for files in [locked[0], ("/tmp/ottla-logs/meta.properties", "")] {
-        let apache = tried(NODE, &[files]).unwrap();
-        assert_eq!((apache.settings["log.dirs"].as_str(), apache.warnings.len()), ("/tmp/ottla-logs", 1));
+        assert_eq!(settings(NODE, &[files])["log.dirs"], "/tmp/ottla-logs");
     }
     assert_eq!(settings(NODE, &locked)["log.dirs"], "/var/lib/kafka/data");
     let confluent = with(NODE, &locked[..1], |sources| plan(sources, Image::Confluent)).unwrap();
@@ -222,7 +276,7 @@ fn host_and_port_of_old_releases_become_listeners() {
 #[test]
 fn data_is_on_the_volume_of_an_older_image() {
     let dir = |mount: &str, data: &str| {
-        let files = [("/proc/self/mounts", &*format!("/dev/sda {mount} ext4 rw 0 0")), (data, "")];
+        let files = [(MOUNT_TABLE, &*mounts(mount)), (data, "")];
         settings(ZOOKEEPER, &files).remove("log.dirs").unwrap()
     };
     assert_eq!(dir("/bitnami", ""), "/bitnami/kafka/data");
