@@ -66,6 +66,11 @@ schemaRegistry:
   # Settings of schema-registry.properties.
   config: {}
 
+# PostgreSQL's clients read topics and views at port 8432 of the clients' service. The users of `auth` log in there, only over TLS.
+# Without users, it is open to all who reach it. Views need `connect`.
+postgresql:
+  enabled: false
+
 # Connect workers, behind the service NAME-connect on port 8083.
 connect:
   enabled: false
@@ -147,7 +152,7 @@ serviceMonitor:
 # Only pods of this release reach the ports between the nodes. The ports of `external` stay open to all.
 networkPolicy:
   enabled: false
-  # Who else reaches the brokers, the registry, Connect and the console, as in `from` of a NetworkPolicy.
+  # Who else reaches the brokers, the registry, PostgreSQL's port, Connect and the console, as in `from` of a NetworkPolicy.
   # The default is all pods of the namespace.
   clients:
     - podSelector: {}

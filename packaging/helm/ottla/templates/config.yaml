@@ -68,6 +68,22 @@ data:
     {{- end }}
     {{- include "ottla.properties" (dict "prefix" "schema.registry." "settings" .Values.schemaRegistry.config) | replace "schema.registry.schema.registry." "schema.registry." | nindent 4 }}
     {{- end }}
+    {{- if (.Values.postgresql).enabled }}
+    {{- if not (include "ottla.usersSecret" .) }}
+    ottla.rest.ottla.anonymous.enable=true
+    {{- include "ottla.prefixed" (list "ottla.rest.client." (include "ottla.connection" .)) | nindent 4 }}
+    {{- end }}
+    {{- if (.Values.schemaRegistry).enabled }}
+    ottla.rest.schema.registry.url={{ include "ottla.registryUrl" . }}
+    {{- end }}
+    {{- if (.Values.connect).enabled }}
+    ottla.rest.ottla.connect.url={{ include "ottla.connectUrl" . }}
+    {{- end }}
+    {{- if .Values.tls.enabled }}
+    {{- include "ottla.prefixed" (list "ottla.rest.schema.registry." (include "ottla.trust" .)) | nindent 4 }}
+    {{- include "ottla.prefixed" (list "ottla.rest.ottla.connect." (include "ottla.trust" .)) | nindent 4 }}
+    {{- end }}
+    {{- end }}
     {{- include "ottla.properties" (dict "prefix" "" "settings" .Values.config) | nindent 4 }}
     {{- if .Values.tls.enabled }}
     {{- $given := get .Values.config "super.users" | default (dig "super" "users" "" .Values.config) }}

@@ -17,7 +17,7 @@ spec:
     {{- /* A rule with an empty `from` would admit everybody, so an empty list makes no rule. */}}
     {{- with .Values.networkPolicy.clients }}
     - from: {{ toJson . }}
-      ports: [{port: 9092}, {port: 8080}, {port: 8081}, {port: 8083}]
+      ports: [{port: 9092}, {port: 8080}, {port: 8081}, {port: 8083}{{ if ($.Values.postgresql).enabled }}, {port: 8432}{{ end }}]
     {{- end }}
     {{- with .Values.networkPolicy.monitoring }}
     - from: {{ toJson . }}

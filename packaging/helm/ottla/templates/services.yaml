@@ -12,6 +12,9 @@ spec:
     {{- if (.Values.schemaRegistry).enabled }}
     - {name: registry, port: 8081, targetPort: registry}
     {{- end }}
+    {{- if (.Values.postgresql).enabled }}
+    - {name: postgresql, port: 8432, targetPort: postgresql}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service

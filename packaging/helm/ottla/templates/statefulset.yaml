@@ -129,6 +129,14 @@ spec:
               valueFrom: {secretKeyRef: {name: {{ . }}, key: secret}}
             {{- end }}
             {{- end }}
+            {{- if (.Values.postgresql).enabled }}
+            - name: KAFKA_OTTLA_POSTGRESQL_LISTENER
+              value: "{{ $bind }}:8432"
+            {{- if and (.Values.schemaRegistry).enabled (include "ottla.nodeSecret" .) }}
+            - name: KAFKA_OTTLA_REST_SCHEMA_REGISTRY_BASIC_AUTH_USER_INFO
+              value: "ottla-node:$(KAFKA_SCHEMA_REGISTRY_OTTLA_LOGIN_NODE_SECRET)"
+            {{- end }}
+            {{- end }}
             {{- with $secret := and (.Values.tieredStorage).enabled (.Values.tieredStorage).existingSecret }}
             {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
             - name: {{ . }}
@@ -157,6 +165,9 @@ spec:
             {{- end }}
             {{- if (.Values.schemaRegistry).enabled }}
             - {name: registry, containerPort: 8081}
+            {{- end }}
+            {{- if (.Values.postgresql).enabled }}
+            - {name: postgresql, containerPort: 8432}
             {{- end }}
             - {name: metrics, containerPort: 9404}
           startupProbe:
