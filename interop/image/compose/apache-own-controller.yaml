@@ -12,7 +12,7 @@ services:
       KAFKA_LISTENERS: CONTROLLER://:9093
       KAFKA_ADVERTISED_LISTENERS: ""
     healthcheck:
-      test: [CMD, /opt/kafka/bin/kafka-metadata-quorum.sh, --bootstrap-controller, "localhost:9093", describe, --status]
+      test: ottla container health && /opt/kafka/bin/kafka-metadata-quorum.sh --bootstrap-controller localhost:9093 describe --status
   broker:
     image: ottla:0.1.0
     depends_on:

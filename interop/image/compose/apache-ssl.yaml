@@ -1,4 +1,14 @@
 # TLS with client certificates. The stores and their passwords are files in the folder of secrets.
+# OpenSSL 3 and Java's keytool make them. The container's user must be able to read them.
+#
+#   mkdir secrets && cd secrets
+#   openssl req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=authority -keyout ca.key -out ca.pem
+#   openssl req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=node -keyout node.key -out node.pem -CA ca.pem -CAkey ca.key \
+#     -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:localhost,DNS:broker
+#   echo store-secret > password
+#   openssl pkcs12 -export -in node.pem -inkey node.key -out keystore.p12 -passout file:password
+#   keytool -importcert -noprompt -file ca.pem -storetype JKS -keystore truststore.jks -storepass:file password
+#   chmod a+rx . && chmod a+r password keystore.p12 truststore.jks
 x-client:
   security.protocol: SSL
   ssl.ca.location: ./secrets/ca.pem

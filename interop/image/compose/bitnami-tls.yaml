@@ -1,4 +1,11 @@
 # Written for bitnami/kafka: certificates in PEM under its names, and a quorum that can change.
+# OpenSSL 3 makes the certificates. The container's user must be able to read them.
+#
+#   mkdir secrets && cd secrets
+#   openssl req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=authority -keyout ca.key -out ca.pem
+#   openssl req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=node -keyout node.key -out node.pem -CA ca.pem -CAkey ca.key \
+#     -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:localhost,DNS:kafka
+#   chmod a+rx . && chmod a+r ca.pem node.pem node.key
 x-client: {security.protocol: SSL, ssl.ca.location: ./secrets/ca.pem}
 x-refused:
   - {security.protocol: PLAINTEXT}

@@ -38,7 +38,7 @@ services:
       CONNECT_PLUGIN_PATH: /usr/share/java,/usr/share/filestream-connectors
       CLASSPATH: /usr/share/java/monitoring-interceptors/monitoring-interceptors.jar
     healthcheck:
-      test: test "$$(curl -s -o /dev/null -w %{http_code} localhost:8083/connectors)" = 200
+      test: /etc/confluent/docker/healthcheck.sh && test "$$(curl -s -o /dev/null -w %{http_code} localhost:8083/connectors)" = 200
   proxy:
     image: ottla:0.1.0
     environment:

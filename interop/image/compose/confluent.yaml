@@ -1,9 +1,11 @@
-# Written for confluentinc/cp-kafka: its volume without a log directory, JMX, tools without .sh, and a job that waits with cub.
+# Written for confluentinc/cp-kafka: its volume without a log directory, any user on a read-only root, JMX, tools without .sh, and a job that waits with cub.
 x-topics: {payments: 2}
 services:
   broker:
     image: ottla:0.1.0
     hostname: broker
+    user: "501:20"
+    read_only: true
     ports: ["${PORT:-9092}:9092"]
     volumes: ["data:/var/lib/kafka/data"]
     environment:

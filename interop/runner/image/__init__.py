@@ -6,7 +6,7 @@ import pathlib
 from collections.abc import Callable, Iterator
 
 from ..tally import Tally
-from . import archive, chart, compose, java, life, modules, parts
+from . import archive, chart, compose, java, life, modules, parts, rules
 from .archive import Image
 
 Check = tuple[str, Callable[[Image, pathlib.Path], None]]
@@ -14,13 +14,13 @@ Check = tuple[str, Callable[[Image, pathlib.Path], None]]
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """Runs all checks whose names hold `--only`."""
-    checks = itertools.chain(archive.CHECKS, life.CHECKS, modules.checks(), compose.checks(), chart.CHECKS, parts.CHECKS, java.CHECKS)
+    checks = itertools.chain(archive.CHECKS, life.CHECKS, rules.CHECKS, modules.checks(), compose.checks(), chart.CHECKS, parts.CHECKS, java.CHECKS)
     return _run((check for check in checks if (options.only or "") in check[0]), folder, tally)
 
 
 def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """Runs the checks that need one node and little CPU."""
-    return _run(itertools.chain(life.CHECKS, modules.checks(), chart.SHORT_CHECKS), folder, tally)
+    return _run(itertools.chain(life.CHECKS, rules.SHORT_CHECKS, modules.checks(), chart.SHORT_CHECKS), folder, tally)
 
 
 def _run(checks: Iterator[Check], folder: pathlib.Path, tally: Tally) -> bool:

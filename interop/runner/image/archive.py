@@ -34,7 +34,6 @@ def tool(package: str, name: str) -> str:
 
 def build(folder: pathlib.Path, umask: int = 0o022, words: Sequence[str] = ()) -> pathlib.Path:
     """Runs `cargo xtask image` and returns the archive. Without OTTLA_BIN it has the static program, not trained."""
-    cache.debian_program("zstd", "zstd")
     binary = ["--binary", os.environ["OTTLA_BIN"]] if os.environ.get("OTTLA_BIN") else ["--no-training"]
     environment = os.environ | {"OTTLA_IMAGE_SYSTEM": str(cache.debian_packages(*PACKAGES))}
     command = [*xtask(), "image", *words, *binary, "--out", str(folder)]
@@ -51,15 +50,13 @@ def unpack(archive: pathlib.Path, folder: pathlib.Path) -> Image:
     manifest = json.loads((copy / "manifest.json").read_text())
     config, layer = (copy / blob["digest"].removeprefix("sha256:") for blob in (manifest["config"], *manifest["layers"]))
     entries = []
-    plain = folder / "layer.tar"
-    processes.output(["zstd", "--decompress", layer, "-o", plain])
-    with tarfile.open(plain) as stream:
+    # Docker 20.10 reads no other compression.
+    with tarfile.open(layer, "r|gz") as stream:
         for entry in stream:
             entries.append(entry)
             if entry.isfile() and (content := stream.extractfile(entry)):
                 (files / entry.name).parent.mkdir(parents=True, exist_ok=True)
                 (files / entry.name).write_bytes(content.read())
-    plain.unlink()
     return Image(archive, json.loads(config.read_text())["config"], entries, files)
 
 

@@ -44,7 +44,7 @@ EVERYTHING: Manifest = {
     "racks": {"enabled": True, "subnets": {"a": ["10.0.1.0/24", "fd00:1::/64"], "b": ["10.0.2.0/24"]}},
     "schemaRegistry": {"enabled": True}, "connect": {"enabled": True, "replicaCount": 2},
     "console": {"enabled": True}, "serviceMonitor": {"enabled": True, "labels": {"release": "prometheus"}},
-    "networkPolicy": {"enabled": True, "clients": []},
+    "networkPolicy": {"enabled": True, "clients": []}, "postgresql": {"enabled": True},
 }
 # Helm has these when the chart is a dependency, and `--set-string` gives numbers as text.
 UNUSUAL: Manifest = {"global": {"a": 1}, "enabled": True, "x-anchor": {}, "replicaCount": "3", "image": {"tag": 1.2}, "topics": None}

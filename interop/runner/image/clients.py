@@ -92,9 +92,3 @@ def certificates(folder: pathlib.Path, hosts: list[str]) -> None:
         f"-addext basicConstraints=CA:FALSE -addext subjectAltName={names}")
     run(f"pkcs12 -export -in node.pem -inkey node.key -out keystore.p12 -passout pass:{STORE_PASSWORD}")
     (folder / "password").write_text(f"{STORE_PASSWORD}\n")
-
-
-def java_truststore(folder: pathlib.Path) -> None:
-    """Adds truststore.jks to the certificates of a folder."""
-    words = f"keytool -importcert -noprompt -file ca.pem -storetype JKS -keystore truststore.jks -storepass {STORE_PASSWORD}"
-    processes.output(words.split(), cwd=folder)

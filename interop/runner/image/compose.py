@@ -2,6 +2,7 @@
 
 `x-client` in a file has the settings of a client on the host, and `x-refused` changes to them that must not get in.
 `x-topics` has the partitions of topics that exist in the end. `${NAME:-port}` on the host's side becomes a free port.
+The indented lines of a file's comments are commands that prepare it.
 """
 import functools
 import pathlib
@@ -11,7 +12,7 @@ import shutil
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from .. import cache
+from .. import cache, processes
 from ..waiting import until
 from . import clients
 from .archive import Image
@@ -37,10 +38,9 @@ def _up(text: str, image: Image, folder: pathlib.Path) -> None:
     project = folder / "project"
     services = yaml().safe_load(text)["services"]
     shutil.copytree(FILES, project)
-    if "./secrets" in text:
-        clients.certificates(project / "secrets", list(services))
-        clients.java_truststore(project / "secrets")
+    processes.output(["sh", "-ec", "\n".join(re.findall("^#   (.*)", text, re.MULTILINE))], cwd=project)
     with engine(image, folder, list(services)) as docker:
+        docker.volumes.give_to_host_user(project)
         ports = _publish(docker, services)
         text = re.sub(PUBLISHED, lambda match: str(ports[match[1]]), text).replace("$$", "$")
         compose = yaml().safe_load(text.replace("./secrets", str(project / "secrets")))
@@ -60,40 +60,39 @@ def _publish(docker: Engine, services: dict[str, Any]) -> dict[str, int]:
 
 
 def _start(docker: Engine, services: dict[str, Any], project: pathlib.Path) -> None:
-    """Starts the services in the order of the file. Those without a health check are jobs, and have to succeed."""
+    """Starts the services in the order of the file. Those with a command and no health check are jobs, and have to succeed."""
     containers: dict[str, Container] = {}
     for name, service in services.items():
         for other, dependency in service.get("depends_on", {}).items():
             if dependency["condition"] == "service_healthy":
-                _until_healthy(containers[other], services[other])
-        containers[name] = docker.run(_spec(docker, name, service, project))
+                containers[other].until_healthy(services[other].get("healthcheck"))
+        containers[name] = docker.run(_spec(name, service, project))
     for name, container in containers.items():
-        if "healthcheck" in services[name]:
-            _until_healthy(container, services[name])
+        if "healthcheck" in services[name] or "command" not in services[name]:
+            container.until_healthy(services[name].get("healthcheck"))
         else:
             assert container.wait() == 0, container.output() + container.errors()
 
 
-def _spec(docker: Engine, name: str, service: dict[str, Any], project: pathlib.Path) -> Spec:
+def _spec(name: str, service: dict[str, Any], project: pathlib.Path) -> Spec:
     def words(key: str) -> list[str]:
         return shlex.split(value) if isinstance(value := service.get(key, []), str) else value
 
     given = service.get("environment", {})
     pairs = given.items() if isinstance(given, dict) else (pair.split("=", 1) for pair in given)
     spec = Spec(name, {key: str(value) for key, value in pairs}, words("entrypoint") + words("command") or None)
-    spec.user = (int(service["user"]), 0) if "user" in service else None
+    if "user" in service:
+        user, _, group = service["user"].partition(":")
+        spec.user = (int(user), int(group or 0))
+    spec.read_only = {"/"} if service.get("read_only") else set()
     for volume in service.get("volumes", []):
         source, path, *options = volume.split(":")
-        spec.mounts[path] = project / source if "/" in source else docker.volume(source)
+        if "/" in source:
+            spec.mounts[path] = project / source
+        else:
+            spec.volumes[path] = source
         spec.read_only |= {path} if options == ["ro"] else set()
     return spec
-
-
-def _until_healthy(container: Container, service: dict[str, Any]) -> None:
-    test = service["healthcheck"]["test"]
-    kind, *words = ["CMD-SHELL", test] if isinstance(test, str) else test
-    command = words if kind == "CMD" else ["/bin/sh", "-c", *words]
-    container.until_succeeds(*command)
 
 
 def _use(compose: dict[str, Any], port: int, brokers: int) -> None:

@@ -1,7 +1,7 @@
 """Containers without an engine: bubblewrap gives each its own root and its own pid, mount, uts and ipc namespaces.
 
 A plain user can map only one user id, so all files of a container belong to its user. Each file gets as its owner's
-permissions those that the image grants to that user. Root runs the lane in the same way.
+permissions those that the image grants to that user. Root runs the lane in the same way. `volumes.py` does that for mounts.
 """
 import contextlib
 import dataclasses
@@ -12,17 +12,20 @@ import re
 import shutil
 import signal
 import subprocess
-import tarfile
 from collections.abc import Callable, Iterator
+from typing import Any
 
 from .. import processes
 from ..processes import Process
 from ..waiting import until
 from .archive import Image, tool
 from .network import Network, program
+from .volumes import Ownership, User, Volumes
 
 # The upper bound of each wait.
 WITHIN_S = 180
+# Docker's default for a health check.
+CHECK_TIMEOUT = "30s"
 
 
 @dataclasses.dataclass
@@ -33,18 +36,24 @@ class Spec:
     environment: dict[str, str] = dataclasses.field(default_factory=dict)
     # None is the image's command.
     command: list[str] | None = None
-    # Folders of this machine by their paths in the container; those in `read_only` cannot be written.
+    # Folders of this machine by their paths in the container; those in `read_only` cannot be written. `/` is the root.
     mounts: dict[str, pathlib.Path] = dataclasses.field(default_factory=dict)
     read_only: set[str] = dataclasses.field(default_factory=set)
     # User and group; None is the image's user.
-    user: tuple[int, int] | None = None
+    user: User | None = None
+    # The names of volumes by their paths in the container.
+    volumes: dict[str, str] = dataclasses.field(default_factory=dict)
 
 
 class Container:
     """One container. It may be started again after it has ended, and keeps its files until then."""
 
-    def __init__(self, image: Image, network: Network, folder: pathlib.Path, spec: Spec) -> None:
-        self.image, self.network, self.spec = image, network, spec
+    def __init__(self, docker: "Engine", folder: pathlib.Path, spec: Spec) -> None:
+        image, volumes = docker.image, docker.volumes
+        self.image, self.network, self.spec, self._volumes = image, docker.network, spec, volumes
+        self.mounts = {path: volumes.bound(source) for path, source in spec.mounts.items()}
+        self.mounts |= {path: volumes.named(name, path) for path, name in spec.volumes.items()}
+        self.mounts |= {path: volumes.anonymous(path) for path in image.config["Volumes"] if path not in self.mounts}
         self.root, self._out, self._err = folder / "root", folder / "stdout", folder / "stderr"
         self._user = spec.user or (int(image.config["User"]),) * 2
         self._process: Process | None = None
@@ -55,6 +64,8 @@ class Container:
 
     def start(self) -> None:
         """Starts the command."""
+        for source in self.mounts.values():
+            self._volumes.admit(self._user, source)
         reader, writer = os.pipe()
         words = [*self.network.entered(), tool("bubblewrap=0.11", "bwrap"), *self._sandbox(), "--info-fd", str(writer)]
         with self._out.open("wb") as out, self._err.open("wb") as err:
@@ -78,15 +89,30 @@ class Container:
         except OSError:
             return ""
 
-    def execute(self, *command: str, text: str = "") -> subprocess.CompletedProcess[str]:
+    def execute(self, *command: str, text: str = "", within_s: float = WITHIN_S) -> subprocess.CompletedProcess[str]:
         """Runs a command in the container, as `docker exec` does, with `text` as its input."""
         inside = [f"--target={self._pid}", "--user", "--mount", "--pid", "--uts", "--ipc", "--root", "--wd", "--preserve-credentials"]
         words = [*self.network.entered(), program("nsenter"), *inside, *command]
-        return processes.run(words, text, env=self._environment)
+        return processes.run(words, text, within_s, env=self._environment)
 
     def until_succeeds(self, *command: str) -> None:
         """Repeats a command in the container, as a health check does."""
         self.until(lambda: self.execute(*command).returncode == 0, " ".join(command))
+
+    def until_healthy(self, check: dict[str, Any] | None = None) -> None:
+        """Repeats the `healthcheck` of a compose file, or the image's. An attempt that exceeds its timeout has failed."""
+        def passes() -> bool:
+            try:
+                return self.execute(*command, within_s=timeout_s).returncode == 0
+            except subprocess.TimeoutExpired:
+                return False
+
+        given = check or {}
+        test = given.get("test") or self.image.config["Healthcheck"]["Test"]
+        kind, *words = ["CMD-SHELL", test] if isinstance(test, str) else test
+        command = words if kind == "CMD" else ["/bin/sh", "-c", *words]
+        timeout_s = float(given.get("timeout", CHECK_TIMEOUT).removesuffix("s"))
+        self.until(passes, " ".join(command))
 
     def shell(self, line: str) -> str:
         """Returns the output of a line of `sh` that has to succeed."""
@@ -96,7 +122,8 @@ class Container:
 
     def put(self, path: str, content: str | bytes, mode: int = 0o644) -> None:
         """Adds a file that root owns, as `docker cp` does."""
-        target = self.root / path.lstrip("/")
+        point = max((point for point in self.mounts if path.startswith(f"{point}/")), key=len, default="/")
+        target = self.mounts.get(point, self.root) / pathlib.PurePath(path).relative_to(point)
         partial, before = target.with_name(f"{target.name}.partial"), target.parent.stat().st_mode
         target.parent.chmod(0o700)
         partial.write_bytes(content.encode() if isinstance(content, str) else content)
@@ -147,7 +174,7 @@ class Container:
         words = ["--unshare-user", "--uid", str(self._user[0]), "--gid", str(self._user[1]), "--cap-drop", "ALL"]
         words += ["--unshare-pid", "--as-pid-1", "--unshare-ipc", "--unshare-uts", "--hostname", self._environment["HOSTNAME"]]
         words += ["--die-with-parent", *bind("/", self.root), "--proc", "/proc", "--dev", "/dev"]
-        for path, source in sorted(self.spec.mounts.items()):
+        for path, source in sorted(self.mounts.items()):
             words += bind(path, source)
         return [*words, "--chdir", self.image.config["WorkingDir"]]
 
@@ -162,17 +189,13 @@ class Container:
             else:
                 # Containers share the files that no user may change.
                 (shutil.copyfile if entry.uid else os.link)(self.image.files / entry.name, path)
-        for mount in self.spec.mounts:
+        for mount in self.mounts:
             (self.root / mount.lstrip("/")).mkdir(parents=True, exist_ok=True)
         (self.root / "etc/hosts").write_text(self.network.hosts())
         for entry in self.image.entries:
             if not entry.issym():
-                (self.root / entry.name).chmod(self._permissions(entry))
+                (self.root / entry.name).chmod(Ownership(entry.uid, entry.gid, entry.mode).granted(self._user))
         self.root.chmod(0o500)
-
-    def _permissions(self, entry: tarfile.TarInfo) -> int:
-        shift = 6 if entry.uid == self._user[0] else 3 if entry.gid == self._user[1] else 0
-        return (entry.mode >> shift & 0o7) << 6
 
 
 class Engine:
@@ -180,10 +203,11 @@ class Engine:
 
     def __init__(self, image: Image, folder: pathlib.Path, names: list[str]) -> None:
         self.image, self.folder, self.network = image, folder, Network(names)
+        self.volumes = Volumes(image, folder / "engine-volumes")
         self.containers: list[Container] = []
 
     def create(self, spec: Spec) -> Container:
-        self.containers.append(Container(self.image, self.network, self.folder / f"{spec.name}-{len(self.containers)}", spec))
+        self.containers.append(Container(self, self.folder / f"{spec.name}-{len(self.containers)}", spec))
         return self.containers[-1]
 
     def run(self, spec: Spec) -> Container:
@@ -192,7 +216,7 @@ class Engine:
         return container
 
     def volume(self, name: str) -> pathlib.Path:
-        """Returns the folder of a named volume."""
+        """Returns a folder that belongs to the user of each container which mounts it."""
         path = self.folder / "volumes" / name
         path.mkdir(parents=True, exist_ok=True)
         return path
@@ -207,4 +231,5 @@ def engine(image: Image, folder: pathlib.Path, names: list[str] | None = None) -
     finally:
         for container in made.containers:
             container.remove()
+        made.volumes.release()
         made.network.close()

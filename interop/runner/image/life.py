@@ -152,7 +152,9 @@ def _wrong_input(image: Image, folder: pathlib.Path) -> None:
     with engine(image, folder) as docker:
         for variables, words in WRONG:
             _refused(docker, Spec(environment=variables), words)
-        _refused(docker, Spec(read_only={"/"}), "/opt/kafka/config/server.properties")
+        # Settings that are mounted at the place of the written ones must not be ignored.
+        written = "/opt/kafka/config"
+        _refused(docker, Spec(mounts={written: docker.volume("config")}, read_only={written}), f"{written}/server.properties")
 
 
 CHECKS = [

@@ -1,4 +1,4 @@
-"""The chart with all its parts: SCRAM, an authorizer, racks, the schema registry, Connect and the console work together."""
+"""The chart with all its parts: SCRAM, an authorizer, racks, the schema registry, Connect, psql and the console work together."""
 import base64
 import dataclasses
 import http.client
@@ -14,11 +14,12 @@ from . import clients
 from .archive import Image
 from .chart import DOMAIN, NAME, Kubelet, render
 from .engine import WITHIN_S, Container, Engine, engine
+from .rules import psql
 
 SUFFIX = "data.svc.cluster.local"
 CONSOLE, CONNECT = f"{NAME}-console", f"{NAME}-connect"
 PASSWORDS = {"admin": "admin-secret", "app": 'a "secret", [\\] & $(HOME) ä'}
-PARTS = {"schemaRegistry": {"enabled": True}, "console": {"enabled": True}}
+PARTS = {"schemaRegistry": {"enabled": True}, "console": {"enabled": True}, "postgresql": {"enabled": True}}
 # Few partitions make the start quick.
 SMALL_TOPICS = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1}
 WORKER = {"plugin.path": "connect-file", "offset.storage.partitions": 1, "status.storage.partitions": 1,
@@ -101,6 +102,19 @@ class Platform:
         for node in self.nodes:
             _until_ok(self.server(node, 8081), user, "GET /subjects/lines-value/versions/1")
 
+    def psql(self, login: str, statement: str) -> str:
+        authority = self.docker.folder / "ca.crt"
+        authority.write_text(self.authority or "")
+        options = f"sslmode=verify-full&sslrootcert={authority}" if self.authority else ""
+        return psql(self.docker.network.publish(self.nodes[0].spec.name, 8432), login, options, statement)
+
+    def check_view(self, login: str) -> None:
+        """The view reads Avro, so the listener has to reach the registry as well as Connect."""
+        created = self.psql(login, "CREATE MATERIALIZED VIEW counts AS SELECT count(*) AS n FROM lines")
+        assert "ERROR" not in created and "error" not in created, created
+        until("the view", lambda: self.psql(login, "SELECT n > 0 FROM counts") == "t\n", lambda: self.psql(login, "SELECT * FROM counts"),
+              pause_s=PAUSE_S)
+
     def check_console(self, cookie: str) -> None:
         for words, path in [("lines-value", "/schemas"), ("copy-0", "/connectors"), ("appuser", "/topics/lines/records")]:
             self.pages.until_shown(words, f"GET {path}", {"Cookie": cookie})
@@ -136,6 +150,9 @@ def _with_logins(image: Image, folder: pathlib.Path) -> None:
         assert job.wait() == 0, job.output() + job.errors()
         _check_rights(platform, ports[0])
         platform.copy_lines_as_avro("admin")
+        platform.check_view(f"admin:{PASSWORDS['admin']}")
+        assert "password is wrong" in platform.psql("admin:wrong", "SELECT 1")
+        assert "ERROR" in platform.psql(f"app:{urllib.parse.quote(PASSWORDS['app'], safe='')}", "SELECT * FROM lines")
         console = platform.pages
         assert console.send("GET /topics").status != 200
         form = {"Content-Type": "application/x-www-form-urlencoded", "Origin": f"https://localhost:{console.port}"}
@@ -171,6 +188,7 @@ def _without_logins(image: Image, folder: pathlib.Path) -> None:
                 "replicaCount": 1, "tls": {"enabled": has_tls}, "config": SMALL_TOPICS, "connect": {"enabled": True, "config": WORKER}}))
             platform = Platform(docker, kubelet, "a", 1)
             platform.copy_lines_as_avro(None)
+            platform.check_view("anybody")
             platform.check_console(_follow_login_link(platform))
 
 
