@@ -89,3 +89,19 @@ fn aggregated_side_of_a_join_is_grouped_first_unless_it_has_one_row_for_each_key
     assert_eq!(["SUM(a.x * 2)", "COUNT(*)", "MAX(a.x)"].map(&mut plan), [(true, false); 3]);
     assert_eq!(["SUM(t.x)", "SUM(a.x * t.x)", "COUNT(DISTINCT a.x)"].map(&mut plan), [(false, true); 3]);
 }
+
+#[test]
+fn join_is_by_a_range_if_two_bounds_of_one_side_confine_a_safe_value_of_the_other() {
+    let mut bench = TestBench::default();
+    bench.run_all(SOURCE);
+    let mut has_range = |condition: &str| {
+        bench.run_all(&format!("CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT l.x FROM a l JOIN a r ON {condition}"));
+        plan_of(&bench).lines.concat().contains("a range")
+    };
+
+    assert_eq!(
+        ["l.x BETWEEN r.k AND r.k + 5", "l.k = r.k AND r.x > l.x - 1 AND l.x >= r.x"].map(&mut has_range),
+        [true; 2]
+    );
+    assert_eq!(["l.x > r.k", "l.x BETWEEN l.k AND r.k", "6 / l.x BETWEEN r.k AND r.x"].map(&mut has_range), [false; 3]);
+}

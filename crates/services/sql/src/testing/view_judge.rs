@@ -364,3 +364,22 @@ fn row_of_a_partial_group_counts_as_failed_only_while_it_has_a_partner() {
 
     assert_eq!(counts, [0, 0, 2, 0]);
 }
+
+#[test]
+fn each_copy_of_a_growing_result_has_a_record_or_counts_as_failed() {
+    let mut bench = TestBench::default();
+    bench.run_all("CREATE STREAM a (k INT KEY, x STRING) WITH (FORMAT='JSON')");
+    let text = "SELECT x FROM a";
+    let query = define(&mut bench, text).unwrap();
+    let mut store = MemoryStore::default();
+    store.record_bytes_max = 60;
+    let mut view = MemoryView::begin(store, 0, &engine(&bench, &query)).unwrap();
+    let [short, long] = ["s".to_owned(), "l".repeat(60)].map(|x| format!(r#"{{"X":"{x}"}}"#));
+
+    for value in [&short, &long, &long, &short, &long, &short] {
+        view.read(&record("A", 0, b"1", Some(value.as_bytes()))).unwrap().unwrap();
+        view.commit(true, true).unwrap();
+    }
+
+    assert_eq!((view.last_commit().store.topic.len(), view.failed().unwrap().count), (3, 3));
+}

@@ -2,7 +2,7 @@
 
 use super::{Bench, wait_until};
 use crate::{KeyIndex, Streams, StreamsBuilder};
-use ottla_client::{NewRecord, Wait};
+use ottla_client::{NewRecord, Renewing, Wait};
 
 fn send(bench: &Bench, topic: &str, records: impl Iterator<Item = (i32, String, Option<String>)>) {
     bench.runtime.block_on(async {
@@ -58,4 +58,26 @@ fn index_names_the_last_record_of_each_window_and_keeps_a_deletion_in_a_foreign_
             drop(stop);
         });
     }
+}
+
+#[test]
+fn index_passes_the_marker_behind_the_last_record() {
+    let bench = Bench::new();
+    bench.runtime.block_on(async {
+        let mut producer = Renewing::start(bench.client.transactional("writer")).await.unwrap();
+        drop(producer.enqueue(NewRecord::to("rows").partition(0).key("a").value("row")).await.unwrap());
+        producer.commit().await.unwrap();
+    });
+    let index = KeyIndex::open(bench.runtime.host(), bench.state.path(), 1 << 20, "rows", 0).unwrap();
+    let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
+    let client = &bench.client;
+    std::thread::scope(|threads| {
+        threads.spawn(|| {
+            let mut form = |key: &[u8], out: &mut Vec<u8>| std::io::Write::write_all(out, key).ok();
+            index.follow(client, &mut form, stopped).wait().unwrap();
+        });
+        let first = || index.locate(b"a").into_iter().flatten().next().map(|it| (it.end, it.offsets));
+        wait_until(&Some((2, vec![0])), || Ok(first()));
+        drop(stop);
+    });
 }
