@@ -36,8 +36,15 @@ class ReadStory:
         self._click({"7-user": 4, "8-user": -1})
         for name in FORMATS:
             self.site.until_rows(f"SELECT * FROM v_{name} WHERE id IN ({WANTED})", [("7-user", 5), ("9-user", 1)])
-            self._until_cheap(f"v_{name}")
+            self._until_cheap(f"v_{name}", "'9-user'")
         self._compare_with_scans()
+
+    def by_numeric_key(self) -> None:
+        self.site.sql("""SET 'sql.dialect'='postgresql'; CREATE MATERIALIZED VIEW v_numeric WITH (FORMAT='AVRO') AS
+            SELECT split_part(id, '-', 1)::numeric / 2 AS id, count(*) AS n FROM clicks GROUP BY 1""")
+        for key, rows in {"3.5": [(2,)], "3.50": [(2,)], "10": [(1,)], "10.0": [(1,)], "3.25": []}.items():
+            self.site.until_rows(f"SELECT n FROM v_numeric WHERE id = {key}", rows)
+        self._until_cheap("v_numeric", "10")
 
     def whole(self) -> None:
         rows = self._post("SELECT * FROM v_json")
@@ -61,7 +68,7 @@ class ReadStory:
             for condition in f"id IN ({WANTED})", f"id = ANY (ARRAY[{WANTED}])", "id LIKE '7-user' OR id LIKE '8-user' OR id LIKE '9-user'":
                 equal(ordered(self._post(f"SELECT * FROM v_{name} WHERE {condition}")), [("7-user", 5), ("9-user", 1)])
 
-    def _until_cheap(self, view: str) -> None:
+    def _until_cheap(self, view: str, key: str) -> None:
         """The first key has not changed, so only the index can find it without reading its whole partition."""
         def written_by(select: str) -> int:
             before = self._written_bytes()
@@ -70,7 +77,7 @@ class ReadStory:
 
         whole = written_by(f"SELECT COUNT(*) FROM {view}")
         until(f"a read of {view} by key fetches a third of its topic at most",
-              lambda: 3 * written_by(f"SELECT n FROM {view} WHERE id = '9-user'") < whole, within_s=60)
+              lambda: 3 * written_by(f"SELECT n FROM {view} WHERE id = {key}") < whole, within_s=60)
 
     def _written_bytes(self) -> int:
         """Returns what the node has written to sockets and files."""
@@ -89,6 +96,7 @@ class ReadStory:
 def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
     story = ReadStory(folder)
     return {"each format is read by a list of keys, through the index": story.by_key,
+            "a numeric key is read through the index, in each spelling": story.by_numeric_key,
             "a whole read needs no memory for its rows": story.whole,
             "the proxy sees a replaced view at once": story.changed_catalog,
             "reads go on without a worker": story.without_worker}

@@ -1,8 +1,9 @@
 //! What the statements of one login remember, so that a short `SELECT` sends few requests.
 //!
-//! A `SELECT` asks for the end of the catalog, so it sees every statement that has returned before it. Only a `SELECT` of known
-//! views takes the catalog of a moment ago. Rights, leaders and the health of views have no such offset. They count for a moment
-//! only, and only if they gave no reason to complain.
+//! A `SELECT` sees every statement that has returned before it. It asks for the end of the catalog, unless it reads only the views
+//! that the catalog had a moment ago. So a statement that replaces or drops a view returns only when that moment is over.
+//!
+//! Rights, leaders and the health of views count for a moment too, and only if they gave no reason to complain.
 
 use super::catalog_topic::{CATALOG_TOPIC, CatalogSnapshot};
 use super::topics::ClusterTopics;
@@ -17,7 +18,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A revoked right, a new leader, and a view that has failed or that another login has changed are noticed after this time.
+/// A revoked right, a new leader or a failed view is noticed after this time.
 const AGE_MAX: Duration = Duration::from_millis(200);
 /// The wait for a leader that was alive a moment ago. The slower way then finds out why it is silent.
 const OFFSETS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -30,8 +31,6 @@ pub struct SessionCache(Mutex<CachedFacts>);
 #[derive(Default)]
 struct CachedFacts {
     catalog: Option<CheckedCatalog>,
-    /// When a statement of this login has last changed the cluster.
-    changed_at: Option<Monotonic>,
     logs: BTreeMap<String, (Monotonic, Arc<ReadableLog>)>,
     /// The queries whose rows were current and complete.
     healthy: BTreeMap<String, Monotonic>,
@@ -61,14 +60,23 @@ impl ClusterTopics {
 
     /// Forgets everything, because a statement has changed the cluster.
     pub(super) fn forget(&self) {
-        *self.cache.0.lock() = CachedFacts { changed_at: Some(self.now()), ..Default::default() };
+        *self.cache.0.lock() = CachedFacts::default();
     }
 
-    /// Returns the catalog of a moment ago, if it has all statements of this login.
     pub(super) fn recent_catalog(&self) -> Option<Arc<CatalogSnapshot>> {
-        let CachedFacts { catalog, changed_at, .. } = &*self.cache.0.lock();
-        let is_usable = |it: &&CheckedCatalog| self.is_recent(it.checked_at) && Some(it.checked_at) > *changed_at;
-        catalog.as_ref().filter(is_usable).map(|it| it.snapshot.clone())
+        self.cache.0.lock().catalog.as_ref().filter(|it| self.is_recent(it.checked_at)).map(|it| it.snapshot.clone())
+    }
+
+    /// Notes that the catalog has just got another entry for a view, or none.
+    pub(super) fn note_changed_view(&self) {
+        self.view_changed_at.set(Some(self.now()));
+    }
+
+    /// Waits until no session takes an earlier entry of a changed view for a recent one.
+    pub(super) fn outlast_recent_catalogs(&self) {
+        if let Some(since) = self.view_changed_at.take() {
+            self.client.host().sleep((since + AGE_MAX).since(self.now())).wait();
+        }
     }
 
     /// Returns the present catalog. It is read again only if it has changed, or if that cannot be ruled out.
@@ -83,8 +91,7 @@ impl ClusterTopics {
         }
         let snapshot = Arc::new(self.read_catalog()?);
         let catalog = Some(CheckedCatalog { topic_id: log.topic.id, snapshot: snapshot.clone(), checked_at });
-        let facts = &mut *self.cache.0.lock();
-        *facts = CachedFacts { catalog, changed_at: facts.changed_at, ..Default::default() };
+        *self.cache.0.lock() = CachedFacts { catalog, ..Default::default() };
         Ok(snapshot)
     }
 

@@ -67,6 +67,10 @@ impl ClusterTopics {
     /// once more, and this one fails. So two sessions never both start a query under one name.
     pub(super) fn write_catalog(&self, snapshot: &mut CatalogSnapshot, key: &str, value: Option<&str>) -> Checked<()> {
         let own = self.append(key, value.map(str::as_bytes))?;
+        if snapshot.catalog.entries().any(|old| old.relation.as_ref().is_some_and(|it| it.is_view) && old.key() == key)
+        {
+            self.note_changed_view();
+        }
         let mut rival = None;
         self.scan(CATALOG_TOPIC, &Cursor(vec![(0, snapshot.end..own.unwrap_or(0))]), &mut |record| {
             if record.key != Some(key.as_bytes()) {

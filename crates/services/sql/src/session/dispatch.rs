@@ -67,6 +67,7 @@ impl SqlSession {
             masks,
             samples: RefCell::default(),
             is_catalog_hidden: false.into(),
+            view_changed_at: None.into(),
             stop: None,
         };
         let memory = MemoryLimits { query_bytes: usize::MAX, process_bytes: usize::MAX };
@@ -99,6 +100,7 @@ impl SqlSession {
         // Other statements decide by the present topics, and may change them.
         self.topics.forget();
         let outcome = self.administer(statement, Arc::unwrap_or_clone(self.snapshot(statement, out)?), out);
+        self.topics.outlast_recent_catalogs();
         self.topics.forget();
         outcome
     }

@@ -31,6 +31,8 @@ pub(super) struct ClusterTopics {
     pub(super) samples: RefCell<super::samples::StatementSamples>,
     /// Whether the login of the present statement may not read the catalog.
     pub(super) is_catalog_hidden: Cell<bool>,
+    /// When the present statement has last replaced or dropped a view.
+    pub(super) view_changed_at: Cell<Option<Monotonic>>,
     pub(super) stop: Option<crate::budget::StopCheck>,
 }
 

@@ -2,7 +2,7 @@
 
 use super::{Bench, wait_until};
 use crate::{KeyIndex, Streams, StreamsBuilder};
-use ottla_client::{NewRecord, Renewing, Wait};
+use ottla_client::{NewRecord, Outcome, Renewing, Wait};
 
 fn send(bench: &Bench, topic: &str, records: impl Iterator<Item = (i32, String, Option<String>)>) {
     bench.runtime.block_on(async {
@@ -66,7 +66,7 @@ fn index_passes_the_marker_behind_the_last_record() {
     bench.runtime.block_on(async {
         let mut producer = Renewing::start(bench.client.transactional("writer")).await.unwrap();
         drop(producer.enqueue(NewRecord::to("rows").partition(0).key("a").value("row")).await.unwrap());
-        producer.commit().await.unwrap();
+        assert!(matches!(producer.commit().await, Ok(Outcome::Committed)));
     });
     let index = KeyIndex::open(bench.runtime.host(), bench.state.path(), 1 << 20, "rows", 0).unwrap();
     let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
