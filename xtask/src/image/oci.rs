@@ -104,7 +104,7 @@ fn config(layer_sum: &str, created: &str, variables: &[&str]) -> Value {
 }
 
 /// Docker before release 25 runs the first check after a whole interval, so the interval is short. A check in a compose file
-/// inherits the times that it does not name. So a failure takes 90 s to count, as with Docker's defaults.
+/// inherits the times that it does not name. If it names none, a failure takes 90 s to count, as with Docker's defaults.
 fn health_check() -> Value {
     const SECOND_NS: u64 = 1_000_000_000;
     json!({

@@ -27,7 +27,7 @@ const WRITABLE: [&str; 15] = [
     "var/lib/kafka",
 ];
 /// Where a start writes data and settings, as whichever user. A new named volume takes the owner and the mode of its folder.
-const OPEN_TO_ALL: [&str; 15] = [
+const OPEN_TO_ALL: [&str; 14] = [
     "bitnami/kafka",
     "bitnami/kafka/data",
     "etc/kafka",
@@ -38,7 +38,6 @@ const OPEN_TO_ALL: [&str; 15] = [
     "kafka",
     "kafka/data",
     "opt/bitnami/kafka/config",
-    "opt/kafka/config/server.properties",
     "tmp/kafka-logs",
     "tmp/kraft-combined-logs",
     "var/lib/kafka",

@@ -16,7 +16,7 @@ pub fn is_loopback(host: &str) -> bool {
 /// The network of a node.
 pub trait Net: Send + Sync {
     /// Returns the addresses of a host name with the given port, in the resolver's order. An IP address stands for itself.
-    /// While the resolver fails or hangs, a name keeps its last addresses.
+    /// While the resolver fails or hangs, the name of a node's peer keeps its last addresses.
     fn resolve<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>>;
 
     /// Binds an address; port 0 picks a free one. As in Java, `0.0.0.0` and `::` both take connections of both families.

@@ -20,7 +20,9 @@ const DISK_RESERVE_MAX: u64 = 64 << 20;
 const MEMORY_PER_CONNECTION: usize = 32 << 10;
 /// The stacks and heaps of a process without state, as `ulimit -d` counts them.
 const FIXED_MEMORY: usize = 80 << 20;
-/// The memory of two statements in a server, which a small process grants as far as it would to one query.
+/// What a process that runs a query needs beside the query's budget, above all for fetched records.
+const QUERY_FIXED_MEMORY: usize = 48 << 20;
+/// The memory of two statements in a server. A server that is too small for that gives them half of its free memory.
 const SERVED_QUERIES_BYTES: usize = 128 << 20;
 /// A kind of background work gets one worker for so many processors.
 const PROCESSORS_PER_WORKER: usize = 4;
@@ -172,11 +174,14 @@ impl Reserves {
     pub fn memory_for(&self, consumer: MemoryUse) -> usize {
         let part = match consumer {
             MemoryUse::Requests if planted::active(Bug::FixedRequestMemory) => return 512 << 20,
-            MemoryUse::Metadata | MemoryUse::Query => {
+            MemoryUse::Metadata => {
                 return (self.memory_bytes().saturating_sub(FIXED_MEMORY) / 2).max(self.memory_bytes() / 8);
             }
+            MemoryUse::Query => {
+                return (self.memory_bytes().saturating_sub(QUERY_FIXED_MEMORY) / 4 * 3).max(self.memory_bytes() / 8);
+            }
             MemoryUse::ServedQueries => {
-                return (self.memory_bytes() / 4).max(self.memory_for(MemoryUse::Query).min(SERVED_QUERIES_BYTES));
+                return (self.memory_bytes() / 4).max(self.memory_for(MemoryUse::Metadata).min(SERVED_QUERIES_BYTES));
             }
             MemoryUse::Requests | MemoryUse::StreamsState => 4,
             MemoryUse::Ids
@@ -316,7 +321,7 @@ mod tests {
     #[test]
     fn queries_of_a_small_process_leave_room_for_the_process_itself() {
         let reserves = Reserves::new(Arc::new(OpenFiles(1024)));
-        assert_eq!([MemoryUse::Query, MemoryUse::ServedQueries].map(|it| reserves.memory_for(it) >> 20), [88, 88]);
+        assert_eq!([MemoryUse::Query, MemoryUse::ServedQueries].map(|it| reserves.memory_for(it) >> 20), [156, 88]);
     }
 
     #[test]

@@ -49,7 +49,7 @@ pub(crate) const CACHE: Setting = Setting::new("statestore.cache.max.bytes", Kin
     .doc("Memory in which the changes of a row wait for the commit, so that only the last is written. With 0, every change is written.");
 pub(crate) const MEMORY: Setting = Setting::new("select.memory.max.bytes", Kind::Long, "1073741824")
     .valid(Valid::AtLeast(1))
-    .doc("Memory for the groups, joins and rows of a bare `SELECT`. The default is lower in a process with less than about 2 GiB.");
+    .doc("Memory for the groups, joins and rows of a bare `SELECT`. The default is lower in a process with less than about 1.5 GiB.");
 /// The default of [`MEMORY`] in a process that is too small for the declared one.
 static FITTED_MEMORY: LazyLock<Option<String>> = LazyLock::new(|| {
     let share = process_reserves().memory_for(MemoryUse::Query);

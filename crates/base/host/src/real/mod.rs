@@ -23,7 +23,7 @@ mod tests;
 
 pub use disk::RealDisk;
 pub use limits::process_reserves;
-pub use names::connect_tcp;
+pub use names::resolve_peer;
 pub use process::{ProcessMetrics, host_name, raise_file_limit, user_id};
 pub use runtime::{Runtime, host_of_caller, stop_signal};
 pub use sleepers::RuntimeThreads;

@@ -1,10 +1,12 @@
-//! Host names, and the addresses that they had last.
+//! The host names of a node's peers, and the addresses that they had last.
 //!
-//! A name server may fail or hang while all nodes are healthy, as Docker's does while its daemon restarts. So each connection
+//! A name server may fail or hang while all nodes are healthy, as Docker's does while its daemon restarts. So a connection to a peer
 //! asks the resolver, and takes the last known addresses of the name if the lookup fails or is late. A lookup cannot be
 //! cancelled. Therefore a name has at most one at a time, on threads that do nothing else.
 //!
-//! A remembered address may meanwhile belong to another machine. A [`Fallback`] lets its connection notice that later.
+//! A remembered address may meanwhile belong to another machine, and the name of a stopped container fails just as a name server
+//! does. The quorum checks its cluster id, and fences a stopped broker within seconds. No such check would keep a producer or a
+//! sink from writing to that other machine, so other names have no fallback. A [`Fallback`] ends its connection if the name moves.
 
 use super::control;
 use parking_lot::Mutex;
@@ -75,12 +77,13 @@ pub(super) struct Fallback {
     successes: u64,
 }
 
-/// Connects to the first address of a host that accepts. While the name cannot be resolved, its last addresses are used.
+/// Looks up the name of another node of this process's cluster. While later lookups fail, connections use its last addresses.
 ///
 /// # Errors
-/// The name has never been resolved, or no address accepts the connection.
-pub async fn connect_tcp(host: &str, port: u16) -> io::Result<TcpStream> {
-    Ok(NAMES.connect(host, port).await?.0)
+/// The name has never been resolved.
+pub async fn resolve_peer(name: &str) -> io::Result<()> {
+    NAMES.table.lock().add(name)?;
+    NAMES.resolve(name, 0).await.map(drop)
 }
 
 impl NameCache {
@@ -94,10 +97,10 @@ impl NameCache {
     }
 
     pub(super) async fn resolve(self: &Arc<Self>, host: &str, port: u16) -> io::Result<NameAddresses> {
-        if let Ok(ip) = host.parse::<IpAddr>() {
-            return Ok(NameAddresses { addresses: vec![SocketAddr::new(ip, port)], fallback: None });
-        }
-        let entry = self.table.lock().entry(host)?;
+        let Some(entry) = self.table.lock().entries.get(host).cloned() else {
+            let addresses = tokio::net::lookup_host((host, port)).await?.collect();
+            return Ok(NameAddresses { addresses, fallback: None });
+        };
         let successes = entry.borrow().successes;
         self.look_up(host, &entry)?;
         wait_for_lookup(entry.subscribe()).await;
@@ -176,10 +179,10 @@ async fn wait_for_lookup(mut changes: watch::Receiver<NameState>) {
 }
 
 impl NameTable {
-    /// Returns the entry of a name. A full table forgets the name that was looked up least recently.
-    fn entry(&mut self, name: &str) -> io::Result<NameEntry> {
-        if let Some(entry) = self.entries.get(name) {
-            return Ok(entry.clone());
+    /// A full table forgets the name that was looked up least recently.
+    fn add(&mut self, name: &str) -> io::Result<()> {
+        if self.entries.contains_key(name) {
+            return Ok(());
         }
         if self.entries.len() >= NAMES_MAX {
             let idle = self.entries.iter().filter(|(_, entry)| !entry.borrow().is_pending);
@@ -188,7 +191,8 @@ impl NameTable {
         }
         let state =
             NameState { addresses: Vec::new(), error: None, begun: Instant::now(), is_pending: false, successes: 0 };
-        Ok(self.entries.entry(name.to_owned()).or_insert(Arc::new(watch::Sender::new(state))).clone())
+        self.entries.insert(name.to_owned(), Arc::new(watch::Sender::new(state)));
+        Ok(())
     }
 }
 
@@ -253,7 +257,9 @@ mod tests {
                 receiver.lock().recv().unwrap_or_default().parse().map_err(|_| io::Error::other("no name server"))?;
             Ok(vec![SocketAddr::new(ip, 0)])
         };
-        (NameCache::new(Box::new(resolver)), sender)
+        let cache = NameCache::new(Box::new(resolver));
+        cache.table.lock().add("kafka").unwrap();
+        (cache, sender)
     }
 
     async fn address(cache: &Arc<NameCache>, port: u16) -> String {
@@ -266,6 +272,13 @@ mod tests {
         for (port, expected) in [(1, "no name server"), (1, "10.0.0.1:1"), (2, "10.0.0.1:2")] {
             assert_eq!(address(&cache, port).await, expected);
         }
+    }
+
+    #[tokio::test]
+    async fn name_of_no_peer_is_not_remembered() {
+        let (cache, _resolver) = scripted(&[]);
+        assert!(cache.resolve("localhost", 1).await.unwrap().fallback.is_none());
+        assert_eq!(Vec::from_iter(cache.table.lock().entries.keys()), ["kafka"]);
     }
 
     #[tokio::test]

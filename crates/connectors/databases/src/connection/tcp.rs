@@ -2,7 +2,6 @@
 
 use super::{Endpoint, SslMode};
 use ottla_connector::Done;
-use ottla_host::real::connect_tcp;
 use ottla_net::tls::{check_database_host, explained};
 use rustix::net::sockopt;
 use rustls::ClientConfig;
@@ -20,7 +19,7 @@ pub(super) const KEEPALIVE: Duration = Duration::from_secs(60);
 
 pub(super) async fn connect(endpoint: &Endpoint) -> Done<TcpStream> {
     let connecting = async {
-        let stream = connect_tcp(&endpoint.host, endpoint.port).await?;
+        let stream = TcpStream::connect((endpoint.host.as_str(), endpoint.port)).await?;
         stream.set_nodelay(true)?;
         sockopt::set_socket_keepalive(&stream, true)?;
         sockopt::set_tcp_keepidle(&stream, KEEPALIVE)?;

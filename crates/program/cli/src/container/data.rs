@@ -56,14 +56,16 @@ pub(super) fn unused_mount(files: &dyn Files, log_dirs: &[String]) -> Option<Str
              run the container as the volume's owner"
         )
     } else {
-        let unused = mounts.iter().find(|mount| mount.is_durable && is_for_data(mount, dir) && !is_used(mount))?;
+        let unused =
+            mounts.iter().find(|mount| mount.is_durable && is_for_data(files, mount, dir) && !is_used(mount))?;
         let point = unused.point.display();
         if Path::new(dir).starts_with(VOLUME) && Path::new(VOLUME).starts_with(&unused.point) {
             format!("The volume at {point} is hidden by the image's own volume at {VOLUME}. Mount yours at {VOLUME}")
         } else {
+            let first_step =
+                if unused.point == Path::new(VOLUME) { "Set" } else { &format!("Mount it at {VOLUME}, and set") };
             format!(
-                "The volume at {point} is not used, because the data is in {dir}. Have the volume at {VOLUME}, and set \
-                 KAFKA_LOG_DIRS to that path"
+                "The volume at {point} is not used, because the data is in {dir}. {first_step} KAFKA_LOG_DIRS to {VOLUME}"
             )
         }
     };
@@ -71,9 +73,13 @@ pub(super) fn unused_mount(files: &dyn Files, log_dirs: &[String]) -> Option<Str
 }
 
 /// Returns whether a mount is at or above a place where one of Kafka's images keeps data, or has a name that suggests data.
-fn is_for_data(mount: &Mount, log_dir: &str) -> bool {
+/// A mount with other files has another purpose, unless it lies above the image's volume.
+fn is_for_data(files: &dyn Files, mount: &Mount, log_dir: &str) -> bool {
     let mut known = [log_dir, VOLUME, BITNAMI_VOLUME, PARENT_MOUNTS[0]].into_iter().chain(APACHE_DIRS);
     let name = mount.point.file_name().unwrap_or_default().to_string_lossy();
     let is_named = name.ends_with("data") || name.ends_with("-logs");
-    known.any(|dir| Path::new(dir).starts_with(&mount.point)) || (is_named && !mount.is_read_only)
+    let is_likely = known.any(|dir| Path::new(dir).starts_with(&mount.point)) || (is_named && !mount.is_read_only);
+    let is_unwritten = files.list(&mount.point).iter().all(|path| path.ends_with("lost+found"));
+    let has_log = files.exists(&mount.point.join("meta.properties"));
+    Path::new(VOLUME).starts_with(&mount.point) || is_likely && (is_unwritten || has_log)
 }

@@ -12,7 +12,7 @@ use crate::server::{OwnProcess, own_processes};
 use ottla_metadata::settings::Endpoint;
 use ottla_net::http::Origin;
 use std::io::{self, Read, Write};
-use std::net::TcpStream;
+use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
 /// The time in which a server has to respond.
@@ -59,12 +59,14 @@ pub(super) fn check(sources: &Sources<'_>, server_of: ServerOf) -> Result<(), Fa
 fn expects_server(sources: &Sources<'_>) -> bool {
     let command = sources.files.read("/proc/1/cmdline".as_ref()).unwrap_or_default();
     let is_mark = |name: &str| NODE_MARKS.iter().any(|end| name.ends_with(end));
-    command.contains("/docker/run")
-        || sources.variables.below("").any(|(name, _)| is_mark(name))
-        || http_server::choose(sources).0.is_some()
+    let has_variables =
+        sources.variables.below("").any(|(name, _)| is_mark(name)) || http_server::choose(sources).0.is_some();
+    // A container for tools may share the variables of a server.
+    let only_waits = ["sleep\0", "tail\0"].iter().any(|program| command.starts_with(program));
+    command.contains("/docker/run") || has_variables && !only_waits
 }
 
-/// The port of `/ready` may be turned off, or belong to another program. Then an open listener has to do.
+/// The port of `/ready` may be turned off, or belong to another program. Then the node's listeners only have to be open.
 fn check_node(settings: Settings) -> Result<(), Failure> {
     let config = configuration::of_broker(settings)?;
     if let Some(http) = &config.http.address
@@ -72,11 +74,17 @@ fn check_node(settings: Settings) -> Result<(), Failure> {
     {
         match status(stream, "/ready").during(|| format!("read /ready at {http}"))? {
             Some(200) => return Ok(()),
+            // Docker Swarm publishes the name of a container only once it is healthy, and the quorum needs the names.
+            Some(503) if config.quorum.voters.iter().any(|(_, voter)| !has_address(voter)) => return Ok(()),
             Some(503) => return Err(Failure::new("the node is not ready: it waits for its quorum, or opens its logs")),
             Some(_) | None => {}
         }
     }
     config.listeners.iter().try_for_each(|listener| connect(&listener.bind).map(drop))
+}
+
+fn has_address(endpoint: &Endpoint) -> bool {
+    (endpoint.host.as_str(), endpoint.port).to_socket_addrs().is_ok()
 }
 
 /// A demand for a login shows a working server too. A listener with TLS only has to be open.

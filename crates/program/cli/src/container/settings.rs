@@ -5,6 +5,9 @@ use super::variables::{Settings, set_default};
 use super::{apache, bitnami, data, debezium, single};
 use crate::failure::Failure;
 
+const STATE_DIR: &str = "ottla.connect.ottla.state.dir";
+const SHARED_MEMORY: &str = "/dev/shm";
+
 /// The settings of a node, and what its operator should know about them.
 #[derive(Debug)]
 pub(super) struct Plan {
@@ -38,7 +41,10 @@ pub(super) fn plan(sources: &Sources<'_>, image: Image) -> Result<Plan, Failure>
     }
     // On a read-only root, the node's own worker has no temporary directory, and a log directory may only hold logs.
     if settings.contains_key("ottla.quick.start") && !sources.files.is_writable(&std::env::temp_dir()) {
-        set_default(&mut settings, "ottla.connect.ottla.state.dir", "/dev/shm");
+        set_default(&mut settings, STATE_DIR, SHARED_MEMORY);
+        warnings.extend((settings[STATE_DIR] == SHARED_MEMORY).then(|| {
+            format!("The root is read-only, so views keep their state in {SHARED_MEMORY}, which usually holds 64 MiB. For larger views, mount a volume at /tmp")
+        }));
     }
     settings.retain(|name, _| !name.starts_with("zookeeper."));
     Ok(Plan { settings, warnings })

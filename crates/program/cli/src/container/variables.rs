@@ -22,7 +22,7 @@ impl Variables {
 
     /// Removes service links: a service `kafka-ui` adds `KAFKA_UI_SERVICE_HOST`, `KAFKA_UI_PORT` and others to each pod.
     ///
-    /// `ZOOKEEPER_CONNECT` or a quorum with `NODE_ROLE` marks a container for Debezium's image, whose variables get their usual names.
+    /// `ZOOKEEPER_CONNECT` or a quorum with `NODE_ROLE` or `NODE_ID` marks a container for Debezium's image, whose variables get their usual names.
     pub(super) fn new(mut all: BTreeMap<String, String>) -> Variables {
         let services: Vec<String> =
             all.keys().filter_map(|name| name.strip_suffix("_SERVICE_HOST")).map(str::to_owned).collect();
@@ -31,7 +31,8 @@ impl Variables {
                 || ["_SERVICE_PORT_", "_PORT_"].iter().any(|start| rest.starts_with(start))
         };
         all.retain(|name, _| !services.iter().any(|service| name.strip_prefix(service).is_some_and(is_link)));
-        let has_role = all.contains_key("NODE_ROLE") && all.contains_key("KAFKA_CONTROLLER_QUORUM_VOTERS");
+        let has_role = ["NODE_ROLE", "NODE_ID"].iter().any(|name| all.contains_key(*name))
+            && all.contains_key("KAFKA_CONTROLLER_QUORUM_VOTERS");
         if (has_role || all.contains_key(DEBEZIUM[0])) && !all.keys().any(|name| name.ends_with("PROCESS_ROLES")) {
             for name in DEBEZIUM {
                 if let Some(value) = all.remove(name) {

@@ -1,10 +1,11 @@
 //! Resolves the names of the other nodes ahead of need.
 //!
-//! A connection falls back to the last addresses of its name. But two followers first connect to each other in an election,
+//! A connection to one of them falls back to the last addresses of its name. But two followers first connect to each other in an election,
 //! and the name server may have failed together with the leader.
 
 use ottla_broker::Broker;
 use ottla_host::net::is_loopback;
+use ottla_host::real::resolve_peer;
 use ottla_host::{Host, Monotonic};
 use ottla_metadata::{BrokerConfig, Image};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,7 +47,7 @@ async fn resolve_due(
     for name in names {
         if let Some(at) = due.get(&name).filter(|at| **at > now) {
             next.insert(name, *at);
-        } else if host.net.resolve(&name, 0).await.is_ok() {
+        } else if resolve_peer(&name).await.is_ok() {
             next.insert(name, now + REFRESH_INTERVAL);
         }
     }

@@ -101,7 +101,7 @@ fn entrance(service: Arc<Service>, origin: &Origin) -> Result<Entrance, String> 
         has_key.then(|| TlsSettings::read(&setting).map(Renewed::server)).transpose().map_err(|why| why.to_string())?;
     tls.iter().try_for_each(|tls| tls.get(&service.host).map(drop)).map_err(|why| why.to_string())?;
     let requirement = service.requirement(origin).map_err(|why| {
-        let anonymous = ". To admit everybody, set ottla.anonymous.enable=true, in a node behind ottla.rest.";
+        let anonymous = ". To admit everybody, set ottla.anonymous.enable=true, or in a node ottla.rest.ottla.anonymous.enable=true";
         if service.logins.is_unrestricted() { why + anonymous } else { why }
     })?;
     if requirement == LoginRequirement::Login && tls.is_none() && !is_loopback(&origin.host) {
