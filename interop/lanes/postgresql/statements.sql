@@ -73,6 +73,7 @@ SELECT parse_ident('Public . "A.""b"'), parse_ident('_ä$1'), (parse_ident('a.b'
 22P02 SELECT parse_ident('a-b')
 SELECT id, unnest(tags), generate_subscripts(tags, 1) FROM items ORDER BY 1, 3
 22000 SELECT json_build_object('a', NULL)
+42883 SELECT json_build_object('a', id) FROM items
 
 -- What Grafana's macros become: $__time, $__timeEpoch, $__timeGroup, $__timeFilter, $__timeFrom, $__timeTo and their forms for $__unixEpoch.
 SELECT seen AS "time", floor(extract(epoch from seen)/0.05)*0.05, floor(extract(epoch from seen)/2.592e+06)*2.592e+06 FROM items WHERE seen > '2026-03-01T09:59:59.123456789Z' AND big <= 1772359200000000000 ORDER BY 1

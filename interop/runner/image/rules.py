@@ -46,7 +46,8 @@ def _any_user(image: Image, folder: pathlib.Path) -> None:
                 container = docker.run(Spec("kafka", variables, command, read_only=read_only, user=HOST_USER, volumes={data: name}))
                 container.until_healthy()
                 container.shell(f"test -f {data}/meta.properties")
-                assert ("/dev/shm/" in container.errors()) == bool(read_only), container.errors()
+                # Only Confluent's script makes a new file for the settings. The other file belongs to the image's user.
+                assert ("/dev/shm/" in container.errors()) == bool(read_only or variables is not NODE), container.errors()
                 container.shell("kafka-server-stop --process-role broker,controller")
                 assert container.wait() == 0, container.errors()
 
@@ -62,10 +63,14 @@ def _volumes_of_apache(image: Image, folder: pathlib.Path) -> None:
 
 
 def _unused_mounts(image: Image, folder: pathlib.Path) -> None:
+    samples = folder / "samples"
+    samples.mkdir(parents=True)
+    (samples / "orders.json").write_text("{}")
     cases = [
         (Spec(environment=NODE, mounts={DATA: folder / "missing"}), "Give that volume to the container's user"),
         (Spec(environment=NODE, volumes={"/var/lib/kafka": "parent"}), f"Mount yours at {DATA}"),
-        (Spec(environment=NODE | {"KAFKA_LOG_DIRS": "/tmp/logs"}, volumes={DATA: "data"}), "set KAFKA_LOG_DIRS to that path"),
+        (Spec(environment=NODE | {"KAFKA_LOG_DIRS": "/tmp/logs"}, volumes={DATA: "data"}), f"Set KAFKA_LOG_DIRS to {DATA}"),
+        (Spec(environment=NODE, mounts={"/data": samples}), ""),
         (Spec(environment=NODE), ""),
     ]
     with engine(image, folder) as docker:

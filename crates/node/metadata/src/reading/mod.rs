@@ -166,7 +166,8 @@ impl TopicHistory {
         if self.is_subscribed || sample.was_left || has_moved {
             self.note_reader(now);
         }
-        if let Some(start) = stand_start {
+        // A stand through three restarts is a crash loop, and no habit.
+        if let Some(start) = stand_start.filter(|start| self.run_ends[2] <= *start) {
             self.note_stand(start.max(self.present_since), now);
         }
         for (index, partition) in &sample.partitions {

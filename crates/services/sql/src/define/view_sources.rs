@@ -2,7 +2,7 @@
 //!
 //! A `SELECT` that meets a fraction in an integer of plain JSON begins again with a `DOUBLE`. A view cannot, because its first records
 //! may be gone. So it has each such field as a [`SqlType::InferredInteger`], whose state also holds fractions.
-//! Where that type cannot serve, the field stays a `BIGINT`. The dialect `postgresql` promises a `numeric`, and takes that instead.
+//! Where that type cannot serve, the field is a `BIGINT`, or in the dialect `postgresql` a `numeric`.
 //!
 //! A declared time may have microseconds, which a schema with ms drops. Two keys would then share their bytes. So a column that
 //! becomes such a key is read in ms.

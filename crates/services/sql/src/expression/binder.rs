@@ -24,6 +24,8 @@ pub(crate) struct BindingRules<'a> {
     pub(crate) has_ksqldb_nulls: bool,
     /// Whether texts that may be JSON or strings pass, so that a query of an earlier version goes on.
     pub(crate) admits_mixed_json: bool,
+    /// Whether a source of the statement so far is a topic, and no table of PostgreSQL's catalog.
+    pub(crate) reads_topics: bool,
     pub(crate) times: TimeRules,
     pub(crate) dialect: Dialect,
     /// What `NOW()` is in a `SELECT` that ends, or in a view. In other queries, each call reads the clock.

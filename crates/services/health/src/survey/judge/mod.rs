@@ -247,6 +247,18 @@ fn one_long_incident_does_not_delay_the_next_warning() {
 }
 
 #[test]
+fn earlier_crash_loops_do_not_delay_the_next_warning() {
+    let verdicts = play(4 * HOUR + 10 * MINUTE, |world| {
+        let elapsed = world.now % HOUR;
+        let is_looping = world.now >= HOUR && elapsed < 30 * MINUTE;
+        produce(world);
+        read(world, !is_looping, true);
+        world.feeds[0].was_left = is_looping && since_restart(elapsed) == 0;
+    });
+    assert!(verdicts.last().is_some_and(|(_, warns)| *warns));
+}
+
+#[test]
 fn steady_service_manual_reader_or_queue_that_has_ended_warns() {
     for (kind, is_manual) in [(GroupKind::Classic, false), (GroupKind::Classic, true), (GroupKind::Share, false)] {
         for broken_at in [4 * HOUR, LATE] {

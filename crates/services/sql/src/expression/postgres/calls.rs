@@ -45,8 +45,8 @@ enum CallRule {
     TypeName,
     /// The number of a type, or null.
     TypeNumber,
-    /// Clients have it in queries of tables that are always empty here. It fails for any row.
-    Unreached,
+    /// Clients have it in queries of tables that are always empty here. It fails for any row, and a query of a topic cannot have it.
+    OfEmptyTables,
 }
 
 use CallRule::{As, Float, Rounding, Same, Text, Through, Typed};
@@ -115,7 +115,7 @@ const FUNCTIONS: [(&str, CallRule); 50] = [
     ("pg_table_is_visible pg_type_is_visible pg_collation_is_visible", CallRule::True),
     ("current_schemas", CallRule::Schemas),
     ("to_jsonb", As("PG_JSON")),
-    ("json_build_object", CallRule::Unreached),
+    ("json_build_object", CallRule::OfEmptyTables),
 ];
 
 impl Binder<'_> {
@@ -124,6 +124,7 @@ impl Binder<'_> {
         let known =
             FUNCTIONS.iter().find(|(names, _)| names.split(' ').any(|own| own.eq_ignore_ascii_case(&name.typed)));
         let unknown = || name.span.error(format!("the function {name} is not supported in the dialect postgresql"));
+        let known = known.filter(|(_, rule)| !(matches!(rule, CallRule::OfEmptyTables) && self.rules.reads_topics));
         let (_, rule) = known.ok_or_else(|| unknown().of_class(ErrorClass::UnknownFunction))?;
         if matches!(term.form, TermForm::Aggregate(..)) && !matches!(rule, Same | CallRule::Mean | CallRule::Collecting)
         {
@@ -156,7 +157,7 @@ impl Binder<'_> {
                 let bounds = vec![constant(Value::Int32(1), span), self.usual_call("ARRAY_LENGTH", term)?];
                 self.built_in("EXPLODE", vec![self.built_in("SERIES", bounds, span)?], span)
             }
-            (CallRule::Unreached, _) => {
+            (CallRule::OfEmptyTables, _) => {
                 let refusal = text(&format!("the function {name} is not supported in the dialect postgresql"));
                 let never_null = self.concat(&spelled("CONCAT", span), term)?;
                 self.built_in("REFUSE_VALUE", vec![never_null, refusal], span)

@@ -168,6 +168,7 @@ impl<'a> FinitePlanner<'a> {
             has_wide_sums: true,
             has_ksqldb_nulls,
             admits_mixed_json: false,
+            reads_topics: !self.relations.borrow().is_empty(),
             times: self.definer.times(),
             dialect: self.dialect.get(),
             now: Some(&self.now),
