@@ -96,7 +96,7 @@ pub(super) struct Item<'r> {
     pub(super) record: NewRecord<'r>,
     /// Bytes of room that were taken for it.
     pub(super) size: usize,
-    /// It begins a new batch rather than making one larger than this, also if the producer's batches may be larger.
+    /// The record goes into a new batch if it would make the last one larger than this.
     pub(super) batch_bytes_max: usize,
 }
 

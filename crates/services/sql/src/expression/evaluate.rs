@@ -19,7 +19,7 @@ use std::cmp::Ordering;
 const LAMBDA_CALLS_MAX: usize = 1 << 20;
 const LAMBDA_BYTES_MAX: usize = 256 << 20;
 
-/// So many arguments of a call need no allocation.
+/// A call with at most this many arguments needs no allocation for them.
 const USUAL_ARGUMENTS_MAX: usize = 4;
 
 /// The rules of a query for its expressions.

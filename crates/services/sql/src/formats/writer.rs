@@ -180,3 +180,31 @@ fn make_decimals(value: &mut Value, of: &SqlType) {
         _ => {}
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{SqlType, Value, import, is_in_type};
+    use ottla_connector::data::Decimal;
+
+    #[test]
+    fn value_in_its_type_is_imported_as_it_is() {
+        let decimals =
+            [(999, 1), (9999, 1), (99, 0), (99, 2)].map(|(digits, scale)| Decimal::new(digits, scale).into());
+        let others =
+            [Value::Null, Value::Int32(1), Value::Int64(1), Value::Timestamp(1), Value::String("1".to_owned())];
+        let types = [
+            SqlType::decimal(2, 1),
+            SqlType::Integer,
+            SqlType::BigInt,
+            SqlType::Timestamp,
+            SqlType::Instant,
+            SqlType::String,
+        ];
+        let pairs = decimals.iter().chain(&others).flat_map(|value| types.iter().map(move |of| (value, of)));
+
+        let kept = Vec::from_iter(pairs.filter(|(value, of)| is_in_type(value, of)));
+
+        assert_eq!(kept.len(), types.len() + 6);
+        assert!(kept.into_iter().all(|(value, of)| import(value.clone(), None, of).as_ref() == Ok(value)));
+    }
+}

@@ -29,6 +29,7 @@ const LENGTHS: [(&str, i128); 6] = [
     ("day", DAY),
 ];
 
+/// The other units that [`singular`] knows.
 const CALENDAR_UNITS: [&str; 8] = ["week", "month", "quarter", "year", "epoch", "dow", "isodow", "doy"];
 
 /// The parts of a pattern of `TO_CHAR`, the longer ones first, each with its format for `strftime`.

@@ -36,6 +36,7 @@ impl TableKeys {
     /// Returns None unless the relation is a table whose keys have such a form.
     pub(crate) fn of(relation: &Relation, schemas: &Arc<dyn SchemaStore>) -> Option<TableKeys> {
         let (layout, format) = (&relation.key, relation.key.encoding.format);
+        // Other producers than a view may write one `numeric` with several scales.
         let is_exact = |(_, of): &(String, SqlType)| {
             matches!(
                 of,

@@ -30,7 +30,7 @@ pub(crate) fn of_value(value: &Value) -> Option<Decimal> {
     }
 }
 
-/// Returns the digits and the scale of an integer or a decimal, if 64 bits hold them. Most numbers are computed so.
+/// Returns the digits and the scale of an integer or a decimal, if 64 bits hold them. Most numbers need no `BigInt`.
 fn short(value: &Value) -> Option<(i64, i32)> {
     match value {
         Value::Decimal(number) => Some((number.unscaled().try_into().ok()?, number.scale())),

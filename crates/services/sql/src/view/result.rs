@@ -24,7 +24,7 @@ pub(super) enum ResultLayout {
     /// The state has the last record of each key that the topic has.
     Copied,
     /// Like `Copied`, but no row ever leaves. So a row need not wait in the state for the end of a backlog.
-    Growing,
+    Growing { omits_first_count: bool },
     /// The rows follow from the entries of an operator, and a copy would double the state. It has only the records that it has yet to replace.
     Derived,
 }
@@ -57,6 +57,12 @@ enum ResultKey {
     OnlyRow,
     /// The digest of the row, and the number of the copy.
     Digest,
+}
+
+impl ResultLayout {
+    fn only_grows(self) -> bool {
+        matches!(self, ResultLayout::Growing { .. })
+    }
 }
 
 fn changes_in(bytes: &[u8]) -> Done<Vec<Value>> {
@@ -137,7 +143,7 @@ impl ResultRows {
 
     /// Returns whether each row goes to the topic as it comes.
     fn is_growing(&self, state: &mut ViewState) -> Done<bool> {
-        Ok(self.layout == ResultLayout::Growing && state.get(StateMap::GROWING.prefix())?.is_some())
+        Ok(self.layout.only_grows() && state.get(StateMap::GROWING.prefix())?.is_some())
     }
 
     /// Encodes a row for the topic. A row that does not fit the format is a failed row, not an error of the view.
@@ -179,7 +185,8 @@ impl ResultRows {
         Ok(())
     }
 
-    /// Publishes the first copy of a row of a growing result, and returns false for each other change.
+    /// Publishes the first copy of a row of a growing result, and returns false for each other change. The state then
+    /// has the count of the earlier copies.
     ///
     /// Nearly all rows have one copy. Its published record stands for its count, which halves the records of the changelog.
     fn note_first_copy(&mut self, digest: [u8; 16], row: &SqlRow, weight: i64, out: &mut Downstream<'_>) -> Done<bool> {
@@ -208,7 +215,8 @@ impl ResultRows {
 
     /// The last copies leave first, so the others keep their keys.
     fn note_copies(&mut self, digest: [u8; 16], row: &SqlRow, weight: i64, out: &mut Downstream<'_>) -> Done {
-        if self.is_growing(out.state)? && self.note_first_copy(digest, row, weight, out)? {
+        let omits_first_count = self.layout == ResultLayout::Growing { omits_first_count: true };
+        if omits_first_count && self.is_growing(out.state)? && self.note_first_copy(digest, row, weight, out)? {
             return Ok(());
         }
         let before = out.state.add_count(&StateMap::DUPLICATES.key(&[&digest]), weight)?;
@@ -240,7 +248,9 @@ impl ResultRows {
             let Some(changes) = changes else { return Ok(()) };
             let (had_value, value) = outcome(changes)?;
             match (layout, publication) {
-                (ResultLayout::Copied | ResultLayout::Growing, _) => publish_copied(key, value.as_deref(), state),
+                (ResultLayout::Copied | ResultLayout::Growing { .. }, _) => {
+                    publish_copied(key, value.as_deref(), state)
+                }
                 (ResultLayout::Derived, Publication::Replacement) => {
                     publish_copied(key, value.as_deref(), state)?;
                     state.set(&published_key(key), None)
@@ -253,7 +263,7 @@ impl ResultRows {
 
 impl ViewOperator for ResultRows {
     fn begin(&mut self, out: &mut Downstream<'_>) -> Done {
-        let may_grow = self.layout == ResultLayout::Growing && !has_published_rows(out.state)?;
+        let may_grow = self.layout.only_grows() && !has_published_rows(out.state)?;
         if may_grow {
             out.state.set(StateMap::GROWING.prefix(), Some(&[]))?;
         }
@@ -262,7 +272,7 @@ impl ViewOperator for ResultRows {
 
     fn take(&mut self, _: usize, change: WeightedRow, out: &mut Downstream<'_>) -> Done {
         let weight = change.weight;
-        if weight < 0 && self.layout == ResultLayout::Growing {
+        if weight < 0 && self.layout.only_grows() {
             return Err(damaged());
         }
         let digest = matches!(self.key, ResultKey::Digest).then(|| digest(&change.identity()));
@@ -285,7 +295,7 @@ impl ViewOperator for ResultRows {
             Publication::Replacement | Publication::Changes => {}
         }
         self.replacing = None;
-        if self.layout == ResultLayout::Growing {
+        if self.layout.only_grows() {
             out.state.set(StateMap::GROWING.prefix(), Some(&[]))?;
         }
         self.publish_changes(end.publication, out.state)

@@ -6,7 +6,7 @@
 use super::aggregates::{Accumulator, ViewAggregate};
 use super::flow::{Downstream, StepEnd, ViewOperator, too_many_rows};
 use super::partials::PartialGroup;
-use super::touched::{GroupDescription, GroupTotals, StoredGroup, TouchedGroups};
+use super::touched::{GroupDescription, GroupTotals, LocatedGroup, TouchedGroups};
 use crate::expression::Expression;
 use crate::finite::{rollup_levels, subtotal_keys};
 use crate::plan::Grouping;
@@ -133,7 +133,7 @@ impl GroupOperator {
             group.shown = rule.results(&group.key, &GroupTotals { name, rows: &mut rows, accumulators: read }, out)?;
             *bytes += group.shown.size();
         }
-        Ok(touched.insert(name, rows, StoredGroup { group, handle }, read))
+        Ok(touched.insert(name, rows, LocatedGroup { group, handle }, read))
     }
 
     /// Computes the keys and the operands of a change. Returns the first failure, whose value is null.
@@ -226,7 +226,7 @@ impl GroupRule {
 
     fn settle(
         &self,
-        StoredGroup { group, handle }: StoredGroup,
+        LocatedGroup { group, handle }: LocatedGroup,
         totals: &mut GroupTotals<'_>,
         passes_on: bool,
         out: &mut Downstream<'_>,

@@ -18,7 +18,7 @@ pub(super) struct TouchedGroups {
     counted: Vec<CountedGroup>,
     /// As many for each group.
     accumulators: Vec<Accumulator>,
-    described: Vec<StoredGroup>,
+    described: Vec<LocatedGroup>,
 }
 
 struct CountedGroup {
@@ -34,7 +34,7 @@ pub(super) struct GroupDescription {
     pub(super) shown: Value,
 }
 
-pub(super) struct StoredGroup {
+pub(super) struct LocatedGroup {
     pub(super) group: GroupDescription,
     pub(super) handle: RowHandle,
 }
@@ -57,7 +57,7 @@ impl TouchedGroups {
         &mut self,
         name: &[u8],
         rows: i64,
-        group: StoredGroup,
+        group: LocatedGroup,
         accumulators: &mut Vec<Accumulator>,
     ) -> usize {
         let position = self.counted.len();
@@ -85,7 +85,7 @@ impl TouchedGroups {
     pub(super) fn drain<E>(
         &mut self,
         width: usize,
-        mut take: impl FnMut(StoredGroup, GroupTotals<'_>) -> Result<(), E>,
+        mut take: impl FnMut(LocatedGroup, GroupTotals<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut described = std::mem::take(&mut self.described);
         let taken = described.drain(..).enumerate().try_for_each(|(at, group)| take(group, self.totals(at, width)));

@@ -60,7 +60,10 @@ impl<'a> OperatorGraph<'a> {
                     role.output = GroupOutput::ViewResult;
                     return;
                 }
-                PlanOperator::BestRow { holds_result, .. } => return *holds_result = true,
+                PlanOperator::BestRow { holds_result, .. } => {
+                    *holds_result = true;
+                    return;
+                }
                 _ => return,
             }
         }

@@ -35,14 +35,16 @@ impl StoredPlan {
         let growing = graph.growing.iter().map(|topic| {
             format!("The state of the view can grow with every record of {topic}, whatever its retention is. To bound it, add a condition such as ROWTIME > NOW() - INTERVAL '7 days'.")
         });
+        let only_grows = graph.is_optimizing && !rows.retracts;
         Ok(StoredPlan {
+            omits_first_count: only_grows && rows.keys.0.is_empty(),
             columns: statement.query.columns.clone(),
             keys: rows.keys.0,
             times: statement.times,
             lines: graph.describe(rows.node),
             warnings: graph.warnings.iter().cloned().chain(growing).collect(),
             root: rows.node,
-            only_grows: graph.is_optimizing && !rows.retracts,
+            only_grows,
             nodes: graph.nodes,
         })
     }

@@ -39,12 +39,13 @@ pub(crate) struct ViewPlan {
 
 impl ViewPlan {
     pub(crate) fn new(plan: StoredPlan, signature: String, clock: ViewClock) -> ViewPlan {
-        let StoredPlan { columns, keys, times, nodes: planned, root, only_grows, lines, warnings } = plan;
+        let StoredPlan { columns, keys, times, nodes: planned, root, only_grows, omits_first_count, lines, warnings } =
+            plan;
         let mut nodes: Vec<OperatorNode> = Vec::new();
         let mut scans: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         let mut captured_topics: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         let layout = match only_grows {
-            true => ResultLayout::Growing,
+            true => ResultLayout::Growing { omits_first_count },
             false if planned.iter().any(|node| node.operator.holds_result()) => ResultLayout::Derived,
             false => ResultLayout::Copied,
         };

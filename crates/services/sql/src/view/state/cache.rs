@@ -4,6 +4,7 @@
 //! up, the changed rows go to a file and the cache begins anew. So if the files had no row with some prefix, the cache has all
 //! rows with that prefix, and the files need not be read.
 
+use super::chunked::ChunkedList;
 use super::keys::StateMap;
 use super::row_bytes::CachedBytes;
 use super::sorting::sorted_by_key;
@@ -14,8 +15,8 @@ use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 use std::ops::{Bound, Range};
 
-/// The memory of a row beside its own allocation: its [`CachedRow`], and its part of the hash table.
-const ROW_BYTES: usize = 64;
+/// The memory of a row beside its own allocation: its [`CachedRow`], and its part of a hash table that doubles.
+const ROW_BYTES: usize = 80;
 
 /// The memory of a key in a set or in a sorted map, beside its bytes.
 const KEY_BYTES: usize = 56;
@@ -32,7 +33,7 @@ pub(super) struct CacheSlot(u32);
 
 #[derive(Default)]
 pub(super) struct RowCache {
-    rows: Vec<CachedRow>,
+    rows: ChunkedList<CachedRow>,
     /// Each has the hash of its key, so that the table grows without reading the rows.
     slots: HashTable<(u32, CacheSlot)>,
     hasher: RandomState,

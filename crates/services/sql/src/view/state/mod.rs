@@ -2,6 +2,7 @@
 
 mod bag;
 mod cache;
+mod chunked;
 mod cursor;
 mod deferred;
 mod keys;

@@ -1,4 +1,4 @@
-//! The bytes of a row in the cache. A short row has no allocation, so a lookup waits for the memory once less.
+//! The bytes of a row in the cache. A short row has no allocation, which saves each lookup a cache miss.
 
 use std::ops::Deref;
 

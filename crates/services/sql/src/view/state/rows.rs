@@ -30,7 +30,7 @@ pub(in crate::view) struct ViewState<S: ?Sized = dyn ViewStore> {
     pub(in crate::view) store: S,
 }
 
-/// Finds a row again without its key, unless the cache has been emptied since. Each lookup of a key waits for the memory.
+/// Finds a row again without its key, unless the cache has been emptied since. That saves the cache misses of a lookup.
 #[derive(Clone, Copy)]
 pub(in crate::view) struct RowHandle {
     slot: CacheSlot,
@@ -140,7 +140,7 @@ impl<S: ViewStore + ?Sized> ViewState<S> {
         Ok((values, RowHandle { slot, generation: self.generation }))
     }
 
-    /// Like [`ViewState::set_values`]. `key` returns that of the handle.
+    /// Like [`ViewState::set_values`]. `key` returns the row's key, which an outdated handle needs.
     pub(in crate::view) fn set_values_at(
         &mut self,
         handle: RowHandle,
@@ -149,15 +149,15 @@ impl<S: ViewStore + ?Sized> ViewState<S> {
     ) -> Done {
         self.make_room_for(0)?;
         let slot = if handle.generation == self.generation { handle.slot } else { self.slot(&key())? };
-        self.encode(slot, values);
+        self.write_slot(slot, values);
         Ok(())
     }
 
     pub(in crate::view) fn set_values(&mut self, key: &[u8], values: Option<&[Value]>) -> Done {
-        self.slot(key).map(|slot| self.encode(slot, values))
+        self.slot(key).map(|slot| self.write_slot(slot, values))
     }
 
-    fn encode(&mut self, slot: CacheSlot, values: Option<&[Value]>) {
+    fn write_slot(&mut self, slot: CacheSlot, values: Option<&[Value]>) {
         self.encoded.clear();
         values.into_iter().for_each(|values| write_values(values, &mut self.encoded));
         self.cache.set(slot, values.map(|_| &self.encoded[..]));
@@ -172,7 +172,7 @@ impl<S: ViewStore + ?Sized> ViewState<S> {
         let slot = self.slot(key)?;
         let before = count_in(self.cache.value(slot))?;
         let count = before.checked_add(weight).filter(|count| *count >= 0).ok_or_else(damaged)?;
-        self.encode(slot, (count > 0).then_some(&[Value::Int64(count)]));
+        self.write_slot(slot, (count > 0).then_some(&[Value::Int64(count)]));
         Ok(before)
     }
 

@@ -29,6 +29,9 @@ pub(crate) struct StoredPlan {
     /// Whether no row ever leaves the result. Each row is then published at once, unless the topic has rows to replace.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(in crate::view::plan) only_grows: bool,
+    /// Whether the published record of a growing result's row stands for its count of 1.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(in crate::view::plan) omits_first_count: bool,
     /// A line for each operator, with the state that it keeps.
     pub(crate) lines: Vec<String>,
     pub(crate) warnings: Vec<String>,
