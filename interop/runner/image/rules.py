@@ -71,6 +71,7 @@ def _unused_mounts(image: Image, folder: pathlib.Path) -> None:
         (Spec(environment=NODE, volumes={"/var/lib/kafka": "parent"}), f"Mount yours at {DATA}"),
         (Spec(environment=NODE | {"KAFKA_LOG_DIRS": "/tmp/logs"}, volumes={DATA: "data"}), f"Set KAFKA_LOG_DIRS to {DATA}"),
         (Spec(environment=NODE, mounts={"/data": samples}), ""),
+        (Spec(environment=NODE, volumes={"/data": "empty"}), f"Mount it at {DATA}"),
         (Spec(environment=NODE), ""),
     ]
     with engine(image, folder) as docker:

@@ -34,10 +34,11 @@ impl Spares {
 
     /// Returns a vector for about `expected` bytes. It has no capacity if none fits.
     pub(in crate::produce) fn take(&mut self, expected: usize) -> Vec<u8> {
-        if expected < BYTES_MIN {
+        // A batch below `BYTES_MIN` may have grown a vector above it, which only such batches reuse.
+        let fitting = expected..=expected.saturating_mul(EXCESS_MAX);
+        if *fitting.end() < BYTES_MIN {
             return Vec::new();
         }
-        let fitting = expected..=expected.saturating_mul(EXCESS_MAX);
         let found = self.kept.iter().rposition(|spare| fitting.contains(&spare.memory.capacity()));
         found.map(|at| self.remove(at)).unwrap_or_default()
     }
@@ -81,8 +82,8 @@ mod tests {
     #[test]
     fn batch_gets_the_newest_vector_of_about_its_size() {
         let mut spares = spares(usize::MAX, &[100_000, 200_000, 1_000_000, 50_000, 100]);
-        let taken = [20_000, 90_000, 90_000, 90_000].map(|expected| spares.take(expected).capacity());
-        assert_eq!(taken, [0, 200_000, 100_000, 0]);
+        let taken = [8000, 20_000, 90_000, 90_000, 90_000].map(|expected| spares.take(expected).capacity());
+        assert_eq!(taken, [0, 50_000, 200_000, 100_000, 0]);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use super::mounts::{Mount, MountTable};
 use super::sources::{Files, Image};
+use std::ffi::OsStr;
 use std::path::Path;
 
 /// The volume of the image.
@@ -72,14 +73,19 @@ pub(super) fn unused_mount(files: &dyn Files, log_dirs: &[String]) -> Option<Str
     Some(format!("{advice}. A new container starts empty, so first copy {dir} out of the stopped one."))
 }
 
-/// Returns whether a mount is at or above a place where one of Kafka's images keeps data, or has a name that suggests data.
-/// A mount with other files has another purpose, unless it lies above the image's volume.
+/// Returns whether a mount is at or above a place where one of Kafka's images keeps data. A mount at `/tmp`, or one whose name
+/// only suggests data, also has to be empty or to have a log directory.
 fn is_for_data(files: &dyn Files, mount: &Mount, log_dir: &str) -> bool {
     let mut known = [log_dir, VOLUME, BITNAMI_VOLUME, PARENT_MOUNTS[0]].into_iter().chain(APACHE_DIRS);
+    let is_above = known.any(|dir| Path::new(dir).starts_with(&mount.point));
+    if is_above && mount.point != Path::new("/tmp") {
+        return true;
+    }
     let name = mount.point.file_name().unwrap_or_default().to_string_lossy();
-    let is_named = name.ends_with("data") || name.ends_with("-logs");
-    let is_likely = known.any(|dir| Path::new(dir).starts_with(&mount.point)) || (is_named && !mount.is_read_only);
-    let is_unwritten = files.list(&mount.point).iter().all(|path| path.ends_with("lost+found"));
-    let has_log = files.exists(&mount.point.join("meta.properties"));
-    Path::new(VOLUME).starts_with(&mount.point) || is_likely && (is_unwritten || has_log)
+    let is_named = ["data", "-logs"].iter().any(|end| name.ends_with(end)) && !mount.is_read_only;
+    let entries = files.list(&mount.point);
+    let is_hidden = |name: &OsStr| name == "lost+found" || name.as_encoded_bytes().starts_with(b".");
+    let is_empty = entries.iter().filter_map(|path| path.file_name()).all(is_hidden);
+    let has_log = entries.iter().chain([&mount.point]).any(|dir| files.exists(&dir.join("meta.properties")));
+    (is_above || is_named) && (is_empty || has_log)
 }
