@@ -86,6 +86,6 @@ fn is_for_data(files: &dyn Files, mount: &Mount, log_dir: &str) -> bool {
     let entries = files.list(&mount.point);
     let is_hidden = |name: &OsStr| name == "lost+found" || name.as_encoded_bytes().starts_with(b".");
     let is_empty = entries.iter().filter_map(|path| path.file_name()).all(is_hidden);
-    let has_log = entries.iter().chain([&mount.point]).any(|dir| files.exists(&dir.join("meta.properties")));
+    let has_log = entries.iter().chain([&mount.point]).any(|dir| files.read(&dir.join("meta.properties")).is_ok());
     (is_above || is_named) && (is_empty || has_log)
 }
