@@ -93,7 +93,9 @@ def _health_knows_its_role(image: Image, folder: pathlib.Path) -> None:
         assert "not ready" in lonely.execute(*HEALTH).stderr
         _stop(lonely)
         assert docker.run(Spec("tools", {"KAFKA_BROKER_ID": "ignored"}, ["sleep", "600"])).execute(*HEALTH).returncode == 0
-        assert "does not run yet" in docker.run(Spec("connect", WORKER, ["sleep", "600"])).execute(*HEALTH).stderr
+        assert docker.run(Spec("tools", WORKER, ["sleep", "600"])).execute(*HEALTH).returncode == 0
+        late_start = ["sh", "-c", "sleep 600; connect-distributed"]
+        assert "does not run yet" in docker.run(Spec("connect", WORKER, late_start)).execute(*HEALTH).stderr
         docker.run(Spec(environment=NODE | {"KAFKA_OTTLA_HTTP_LISTENER": ""})).until_healthy()
         for name, variables in servers.items():
             server = docker.run(Spec(name, variables, read_only={"/"}, user=HOST_USER))

@@ -41,7 +41,10 @@ pub(crate) type ServerOf = fn(&OwnProcess) -> Option<RunningServer>;
 /// Succeeds if each server of the container is ready. A container that is not meant to run a server is healthy too.
 pub(super) fn check(sources: &Sources<'_>, server_of: ServerOf) -> Result<(), Failure> {
     let processes = own_processes().during(|| "list the processes in /proc".to_owned())?;
-    let servers: Vec<RunningServer> = processes.iter().filter_map(server_of).collect();
+    // `ottla container` is no node while it prepares the start of another server.
+    let runs_no_node = http_server::choose(sources).0.is_some();
+    let is_preparing = |process: &OwnProcess| runs_no_node && process.line.iter().any(|word| word == "container");
+    let servers: Vec<RunningServer> = processes.iter().filter(|it| !is_preparing(it)).filter_map(server_of).collect();
     if servers.is_empty() && expects_server(sources) {
         return Err(Failure::new("the server of this container does not run yet"));
     }
