@@ -13,6 +13,7 @@ from ..databases.servers import Postgres
 from ..expect import equal
 from ..sql.site import start_services
 from ..tally import Tally
+from ..view_figures.bench import is_at_rest
 from ..waiting import until
 from .twins import Twins
 
@@ -44,6 +45,7 @@ class ReadBench:
         twins.site.produce("clicks", ({"value": json.dumps({"id": number, "cents": number % 100})} for number in range(self.rows)))
         twins.psql(twins.ours, "CREATE MATERIALIZED VIEW totals AS SELECT id, count(*) AS n, sum(cents) AS cents FROM clicks GROUP BY id")
         until("the view has its rows", lambda: "(1 row)" in twins.psql(twins.ours, "SELECT 1 FROM totals LIMIT 1"), pause_s=1, within_s=CATCH_UP_S)
+        until("the worker has indexed the rows", lambda: is_at_rest(twins.site.workers[0].running().pid), within_s=CATCH_UP_S)
         twins.database.sql(f"""CREATE TABLE totals AS SELECT id::numeric, 1::bigint AS n, (id % 100)::numeric AS cents
             FROM generate_series(0, {self.rows - 1}) id;
             ALTER TABLE totals ADD PRIMARY KEY (id); ANALYZE totals""")

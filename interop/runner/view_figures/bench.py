@@ -116,15 +116,10 @@ class ViewBench(Bench):
         def is_published() -> bool:
             return any(not record.error() for record in consumer.consume(1, REST_S))
 
-        def is_at_rest() -> bool:
-            before_s = cpu_s(worker.pid)
-            time.sleep(REST_S)
-            return cpu_s(worker.pid) - before_s < REST_LOAD_MAX * REST_S
-
         worker = self.worker.running()
         with self.reader(view, [0]) as consumer:
             worker.until(f"{view} has its rows", is_published, within_s=CATCH_UP_S)
-        worker.until("the worker is at rest", is_at_rest, within_s=CATCH_UP_S)
+        worker.until("the worker is at rest", lambda: is_at_rest(worker.pid), within_s=CATCH_UP_S)
 
     def _run_streams(self, topology: str, topic: str, check: Callable[[], None]) -> RunCost:
         def has_summed_all() -> bool:
@@ -201,6 +196,12 @@ class ViewBench(Bench):
         with contextlib.closing(self.kafka.Consumer(self.node.client | settings)) as consumer:
             consumer.assign([self.kafka.TopicPartition(topic, number, offset) for number, offset in enumerate(offsets)])
             yield consumer
+
+
+def is_at_rest(pid: int) -> bool:
+    before_s = cpu_s(pid)
+    time.sleep(REST_S)
+    return cpu_s(pid) - before_s < REST_LOAD_MAX * REST_S
 
 
 def _compilers_s(pid: int) -> float:
