@@ -59,8 +59,7 @@ class ViewBench(Bench):
     """All sides run exactly once over a backlog of bids, and commit as often as a view does that is behind."""
 
     COMMIT_MS = 1000
-    # A compiler's thread must not end, because its CPU time is left out.
-    JVM_FLAGS = ("-XX:-UseDynamicNumberOfCompilerThreads",)
+    JVM_FLAGS = (peer.KEEP_COMPILERS,)
 
     def __init__(self, folder: pathlib.Path, bids: int) -> None:
         super().__init__(folder, bids, [])
@@ -152,7 +151,7 @@ class ViewBench(Bench):
     def _metered(self, process: Process) -> Iterator[list[RunCost]]:
         """Yields a list that gets the cost of the block at its end."""
         def used_s() -> tuple[float, float]:
-            return cpu_s(process.pid) - _compilers_s(process.pid), cpu_s(self.node.running().pid)
+            return peer.cpu_without_compilers_s(process.pid), cpu_s(self.node.running().pid)
 
         costs: list[RunCost] = []
         before = used_s()
@@ -202,13 +201,3 @@ def is_at_rest(pid: int) -> bool:
     before_s = cpu_s(pid)
     time.sleep(REST_S)
     return cpu_s(pid) - before_s < REST_LOAD_MAX * REST_S
-
-
-def _compilers_s(pid: int) -> float:
-    """Returns the CPU time of a JVM's compilers. Flink generates code for each job, so they never come to rest."""
-    used_s = 0.0
-    for thread in pathlib.Path(f"/proc/{pid}/task").iterdir():
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            if "CompilerThre" in (thread / "comm").read_text():
-                used_s += int((thread / "schedstat").read_text().split()[0]) / 1e9
-    return used_s
