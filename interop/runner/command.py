@@ -24,6 +24,7 @@ from .console import releases as console_releases
 from .console import run as run_console
 from .console import run_short as run_console_short
 from .console import scale as console_scale
+from .databases.change_figures import run as databases_figures
 from .distance import run as run_distance
 from .distance import run_figures as distance_figures
 from .drill import run as run_drill
@@ -31,6 +32,7 @@ from .drill import run_planted as run_drill_planted
 from .growing import run as growing
 from .hand_overs import run as hand_overs
 from .manual import book, examples, picture, tutorial
+from .mirrors.figures import run as mirror_figures
 from .neighbours import run as run_neighbours
 from .peer import command as peer_command
 from .peer import use as use_peer
@@ -40,6 +42,7 @@ from .postgresql.figures import run as read_figures
 from .round_figures import run as round_figures
 from .select_figures import run as select_figures
 from .servers import Node
+from .share.figures import run as share_figures
 from .tally import Tally
 from .team import run as run_team
 from .tier import apache as tier_apache
@@ -188,6 +191,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "databases": databases.run,
     "databases-short": databases.run_short,
     "databases-debezium": databases.run_with_debezium,
+    "databases-figures": databases_figures,
     "sinks": sinks.run,
     "s3-sink": s3_sink.run,
     "s3-sink-figures": s3_sink.run_figures,
@@ -230,6 +234,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "rest": rest.run,
     "rest-short": _part(rest.run, "scripts"),
     "share": share.run,
+    "share-figures": share_figures,
     "sql-figures": sql_figures.run,
     "select-figures": select_figures,
     "view-figures": view_figures.run,
@@ -241,6 +246,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "tier-short": tier.run_short,
     "mirrors": mirrors.run,
     "mirrors-short": mirrors.run_short,
+    "mirror-figures": mirror_figures,
     "backups": backups.run,
     "backups-short": backups.run_short,
     "backup-growth": backups.run_growth,
@@ -303,7 +309,7 @@ def _parse(arguments):
     parser.add_argument("--workers", default="1,2,8,64", help="of the lane neighbours, Ottla's worker threads in each run (default 1,2,8,64)")
     parser.add_argument("--megabytes", type=int, default=1000, help="of the lanes lake-figures and terminal-figures, the size of the load, at most 220 and 1000 (default 1000)")
     parser.add_argument("--records", type=int, help="of the lanes select-figures, sql-figures and view-figures, the records of a topic (default 2000000); of read-figures, the rows (1000000); of neighbours, those that are searched (200000); "
-                                                    "of distance-figures, those of a run (50000)")
+                                                    "of distance-figures, those of a run (50000); of databases-figures, mirror-figures and share-figures, those of a run (200000, 500000 and 1000000)")
     parser.add_argument("--peers", help="of the lane sql-figures, some of library,streams,flink (default all)")
     parser.add_argument("--nodes", help="of the lane cluster, the server of each node, such as ottla,ottla,kafka; "
                                         "ottla:broker or kafka:controller has one role")

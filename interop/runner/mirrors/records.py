@@ -1,6 +1,7 @@
 """Writes numbered records, reads them back, and compares logs."""
 import contextlib
 import itertools
+from collections.abc import Sequence
 from typing import Any
 
 from .. import replicas
@@ -23,13 +24,14 @@ def numbered(name: str, count: int) -> list[str]:
     return [f"{name} record number {number}" for number in range(count)]
 
 
-def read(site: MirrorSite, topic: str, partitions: int = PARTITIONS) -> list[list[Any]]:
-    """Returns the committed messages of each partition."""
+def read(site: MirrorSite, topic: str, partitions: int = PARTITIONS, starts: Sequence[int] = ()) -> list[list[Any]]:
+    """Returns the committed messages of each partition, from its offset in `starts` or else from its beginning."""
     settings = {"bootstrap.servers": site.address, "group.id": "none", "enable.auto.commit": False, "enable.partition.eof": True, "log_level": 0}
     found: list[list[Any]] = [[] for _ in range(partitions)]
     ended: set[int] = set()
     with contextlib.closing(kafka().Consumer(settings)) as consumer:
-        consumer.assign([kafka().TopicPartition(topic, partition, kafka().OFFSET_BEGINNING) for partition in range(partitions)])
+        offsets = starts or [kafka().OFFSET_BEGINNING] * partitions
+        consumer.assign([kafka().TopicPartition(topic, partition, offset) for partition, offset in enumerate(offsets)])
 
         def has_ended() -> bool:
             for message in consumer.consume(10_000, 0.1):
