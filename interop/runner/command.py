@@ -20,6 +20,8 @@ from . import earlier_tests, stored_lane, view_figures, whole_path
 from .audit import run as run_audit
 from .audit import run_with_kafka as run_audit_with_kafka
 from .certificates import run as run_certificates
+from .client_figures import run as client_figures
+from .confluent_rust import run as confluent_rust
 from .console import releases as console_releases
 from .console import run as run_console
 from .console import run_short as run_console_short
@@ -174,6 +176,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "transactions": lambda options, folder, tally: _with_node(
         options, folder, lambda node: transactions.run(node, options.server, tally, options.only), transactions.SETTINGS),
     "client": lambda options, folder, tally: client.run(folder, tally, options.kafka),
+    "client-figures": client_figures,
+    "confluent-rust": confluent_rust,
     "dependency": lambda options, folder, tally: _with_node(
         options, folder, lambda node: dependency.run(node, folder, tally), {"auto.create.topics.enable": "true"}),
     "answers": lambda options, folder, tally: answers.run(
@@ -309,7 +313,8 @@ def _parse(arguments):
     parser.add_argument("--workers", default="1,2,8,64", help="of the lane neighbours, Ottla's worker threads in each run (default 1,2,8,64)")
     parser.add_argument("--megabytes", type=int, default=1000, help="of the lanes lake-figures and terminal-figures, the size of the load, at most 220 and 1000 (default 1000)")
     parser.add_argument("--records", type=int, help="of the lanes select-figures, sql-figures and view-figures, the records of a topic (default 2000000); of read-figures, the rows (1000000); of neighbours, those that are searched (200000); "
-                                                    "of distance-figures, those of a run (50000); of databases-figures, mirror-figures and share-figures, those of a run (200000, 500000 and 1000000)")
+                                                    "of distance-figures, those of a run (50000); of client-figures, those of 100 bytes (4000000); "
+                                                    "of databases-figures, mirror-figures and share-figures, those of a run (200000, 500000 and 1000000)")
     parser.add_argument("--peers", help="of the lane sql-figures, some of library,streams,flink (default all)")
     parser.add_argument("--nodes", help="of the lane cluster, the server of each node, such as ottla,ottla,kafka; "
                                         "ottla:broker or kafka:controller has one role")

@@ -6,6 +6,7 @@ from subprocess import PIPE
 
 from . import cache, processes
 from .processes import Process
+from .programs import rust_programs
 from .waiting import until
 
 LANES = cache.INTEROP / "lanes" / "members"
@@ -15,6 +16,7 @@ PROGRAMS = {
     "go": lambda: cache.go_program(LANES / "go"),
     "kafkajs": lambda: cache.node_program(LANES / "kafkajs", "member.js"),
     "python": lambda: cache.python_program("python", LANES / "python" / "member.py"),
+    "confluent-rust": lambda: [rust_programs("confluent") / "confluent-member"],
 }
 PARTITIONS = (4, 2, 1)
 RECORDS = 600

@@ -33,6 +33,20 @@ def built(name: str) -> str:
     return str(REPOSITORY / (os.environ.get("CARGO_TARGET_DIR") or "target") / "release" / name)
 
 
+@functools.cache
+def rust_programs(project: str) -> pathlib.Path:
+    """Returns the folder with release builds of a project in `interop/lanes/rust`, which is outside of the workspace."""
+    folder = cache.INTEROP / "lanes" / "rust" / project
+    # A project that depends on our client takes the workspace's versions, and Cargo removes the unused ones from the copy.
+    is_ours = project == "ottla"
+    if is_ours:
+        shutil.copy(REPOSITORY / "Cargo.lock", folder)
+    target = REPOSITORY / (os.environ.get("CARGO_TARGET_DIR") or "target")
+    build = ["cargo", "build", "--release", "--quiet", f"--target-dir={target}", *([] if is_ours else ["--locked"])]
+    processes.output(build, within_s=processes.BUILD_S, cwd=folder)
+    return target / "release"
+
+
 def ottla_binary() -> str:
     return built("ottla")
 
