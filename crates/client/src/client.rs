@@ -1,17 +1,18 @@
 //! The client: one handle through which everything in a process reaches a cluster.
 
-use crate::cluster::{AddressError, Cluster, RequestError, Route};
+use crate::cluster::{AddressError, Cluster, Lane, RequestError, Route};
 use crate::config::{Given, SettingError, Settings, Source, SourceError, admin, with_pem_files};
 use crate::connection::{BearerToken, BrokerStatistics, Connection, Reply, Security, SecurityError, TokenCallback};
+use crate::pipeline::pipelined;
 use ottla_host::java::SystemProperties;
 use ottla_host::real::host_of_caller;
 use ottla_host::setting::Setting;
 use ottla_host::tasks::TaskHandle;
-use ottla_host::{BoxFuture, Host, Runtime};
+use ottla_host::{BoxFuture, CollectTree, Host, Runtime};
 use ottla_messages::api::Request;
 use ottla_wire::sasl::client::Login;
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io;
 use std::path::Path;
@@ -131,6 +132,27 @@ impl Client {
     /// No broker responds.
     pub async fn refresh_metadata(&self) -> Result<(), RequestError> {
         self.cluster.load().await
+    }
+
+    /// Requests the leaders of a topic, so that the next requests need no lookup. Those requests report any failure.
+    #[doc(hidden)]
+    pub async fn look_up_leaders(&self, topic: &str) {
+        self.cluster.look_up(&[topic]).await;
+    }
+
+    /// Begins to open the connections on which producers write to a topic, so that the first record does not wait for them.
+    #[doc(hidden)]
+    pub fn connect_for_writes(&self, topic: &str) {
+        let cluster = self.cluster.clone();
+        let name = topic.to_owned();
+        let connect = async move {
+            let image = cluster.look_up(&[&name]).await;
+            let partitions = image.topic(&name).into_iter().flat_map(|topic| &topic.partitions);
+            let leaders: BTreeSet<Route> = partitions.filter_map(|it| it.leader.map(Route::Broker)).collect_tree();
+            // A producer tries again, and reports a broker that is down.
+            pipelined(leaders.iter().map(|leader| cluster.connection(leader, Lane::Produce, cluster.deadline()))).await;
+        };
+        self.host().tasks.spawn("connect for writes", Box::pin(connect));
     }
 
     /// Logs in on a new connection and closes it. Open connections outlast a password that was changed or removed.

@@ -132,7 +132,10 @@ fn has_moved(error: Option<&RequestError>, had_leader: bool) -> bool {
 async fn known_leaders(admin: &Admin, partitions: &BTreeSet<TopicPartition>) -> Option<ByPartition<BrokerId>> {
     let mut names = Vec::from_iter(partitions.iter().map(|place| place.topic.as_str()));
     names.dedup();
-    let image = admin.cluster().topics(&names, admin.cluster().deadline()).await.ok()?;
+    let mut image = admin.cluster().metadata();
+    if names.iter().any(|name| image.topic(name).is_none()) {
+        image = admin.cluster().look_up(&names).await;
+    }
     let mut known = ByPartition::new();
     for place in partitions {
         known.insert(place.clone(), Ok(image.leader(&place.topic, place.partition)?.0));

@@ -80,6 +80,18 @@ impl Cluster {
         })
     }
 
+    /// Requests the metadata of these topics once, and returns the latest image. It lacks a topic that was not found.
+    pub(crate) fn look_up<'a>(&'a self, names: &'a [&'a str]) -> BoxFuture<'a, Arc<Metadata>> {
+        Box::pin(async move {
+            let now = self.now();
+            names.iter().for_each(|name| self.wishes.lock().touch(name, false, now));
+            if let Err(error) = self.load().await {
+                tracing::debug!(%error, "metadata cannot be had");
+            }
+            self.metadata()
+        })
+    }
+
     /// Keeps topics known until the watch is dropped.
     pub(crate) fn watch_topics<'n>(
         self: &Arc<Self>,

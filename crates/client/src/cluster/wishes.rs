@@ -23,6 +23,8 @@ struct Wish {
     until: Monotonic,
     watches: usize,
     may_create: bool,
+    /// Whether `may_create` has ever been true. Until then, an answer that lacks the topic says nothing to a producer.
+    was_for_writes: bool,
 }
 
 /// What to ask for now.
@@ -41,11 +43,13 @@ impl Wishes {
     pub(super) fn touch(&mut self, name: &str, may_create: bool, now: Monotonic) {
         if !self.topics.contains_key(name) {
             self.has_new = true;
-            self.topics.insert(name.into(), Wish { until: now, watches: 0, may_create: false });
+            self.topics.insert(name.into(), Wish { until: now, watches: 0, may_create: false, was_for_writes: false });
         }
         if let Some(wish) = self.topics.get_mut(name) {
             wish.until = now + IDLE_MAX;
             wish.may_create |= may_create;
+            self.has_new |= may_create && !wish.was_for_writes;
+            wish.was_for_writes |= may_create;
         }
     }
 
@@ -110,6 +114,17 @@ mod tests {
         wishes.unwatch("left");
         assert!(wishes.question(now, |_| true).to_create.is_empty());
         assert_eq!(wishes.question(now, |_| false).to_create, ["watched".into()]);
+    }
+
+    #[test]
+    fn first_wish_to_create_a_topic_is_new_also_after_a_lookup() {
+        let (now, mut wishes) = (Monotonic(0), Wishes::default());
+        let are_new = [false, false, true, true].map(|may_create| {
+            wishes.question(now, |_| true);
+            wishes.touch("t", may_create, now);
+            wishes.has_new()
+        });
+        assert_eq!(are_new, [true, false, true, false]);
     }
 
     #[test]

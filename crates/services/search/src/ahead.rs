@@ -4,13 +4,15 @@ use crate::spans::is_remote;
 use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::{Client, RequestError, TopicPartition};
 use ottla_host::tasks::TaskHandle;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// The most bytes that are requested before the reader needs them.
 const AHEAD_BYTES_MAX: usize = 8 << 20;
+/// The most fetches that are under way beside each other. With one, a distant broker would idle while the next request travels.
+const RUNNING_MAX: usize = 4;
 /// The size to which the fetches of a partition with large batches grow.
 const GROWN_BYTES_MAX: i32 = 4 << 20;
 /// The longest wait for records from tiered storage, and the pause between two fetches of them.
@@ -29,7 +31,8 @@ pub(crate) struct ReadAhead<'a> {
     fetched: BTreeMap<TopicPartition, (i64, RangeRecords)>,
     /// The least bytes of a fetch, for the partitions that have sent no batch within less.
     grown_bytes: BTreeMap<TopicPartition, i32>,
-    running: Option<RunningFetch>,
+    /// The oldest is first. No partition is in two of them, or also in `fetched`.
+    running: VecDeque<RunningFetch>,
 }
 
 /// A fetch that is under way while the reader works. It ends when this is dropped.
@@ -42,7 +45,13 @@ struct RunningFetch {
 impl<'a> ReadAhead<'a> {
     pub(crate) fn new(client: &'a Client) -> ReadAhead<'a> {
         let grown_bytes = BTreeMap::new();
-        ReadAhead { client, bytes_max: AHEAD_BYTES_MAX, fetched: BTreeMap::new(), grown_bytes, running: None }
+        ReadAhead {
+            client,
+            bytes_max: AHEAD_BYTES_MAX,
+            fetched: BTreeMap::new(),
+            grown_bytes,
+            running: VecDeque::new(),
+        }
     }
 
     /// Lets the next fetches take at most so many bytes together with those that wait for the reader.
@@ -72,23 +81,21 @@ impl<'a> ReadAhead<'a> {
         upcoming: impl FnOnce() -> Upcoming,
     ) -> Option<RangeRecords> {
         let start = range.offsets.start;
-        if !self.has(place, start) || self.running.as_ref().is_some_and(|running| !running.results.is_empty()) {
-            self.collect().await;
-        }
+        self.collect(place).await;
         if !self.has(place, start) {
             self.fetched.remove(place);
             let mut others = upcoming().into_iter().filter(|(other, _)| other != place).peekable();
             // The caller's own fetch of a single range is faster than a task.
             others.peek()?;
             self.start([(place.clone(), range.clone())].into_iter().chain(others));
-            self.collect().await;
+            self.collect(place).await;
         }
         self.fetched.remove(place).map(|(_, records)| records)
     }
 
     /// Begins to fetch as many of the `upcoming` ranges as fit, once half of the room is free.
     pub(crate) fn prefetch(&mut self, upcoming: impl FnOnce() -> Upcoming) {
-        if self.running.is_none() && self.bytes() <= self.bytes_max / 2 {
+        if self.running.len() < RUNNING_MAX && self.bytes() <= self.bytes_max / 2 {
             self.start(upcoming());
         }
     }
@@ -97,15 +104,22 @@ impl<'a> ReadAhead<'a> {
         self.fetched.get(place).is_some_and(|(first, _)| *first == start)
     }
 
+    fn requested(&self) -> impl Iterator<Item = &(TopicPartition, ReadRange)> {
+        self.running.iter().flat_map(|running| running.ranges.iter())
+    }
+
     fn bytes(&self) -> usize {
-        self.fetched.values().map(|(_, records)| records.bytes).sum()
+        let requested = self.requested().map(|(_, range)| usize::try_from(range.bytes_max).unwrap_or(0));
+        self.fetched.values().map(|(_, records)| records.bytes).chain(requested).sum()
     }
 
     /// Begins a fetch of the first range that is missing, and of as many further ones as fit.
     fn start(&mut self, wanted: impl IntoIterator<Item = (TopicPartition, ReadRange)>) {
         let mut bytes = self.bytes();
         let mut ranges = Vec::new();
-        for (place, mut range) in wanted.into_iter().filter(|(place, _)| !self.fetched.contains_key(place)) {
+        let requested = BTreeSet::from_iter(self.requested().map(|(place, _)| place));
+        let is_missing = |place: &TopicPartition| !self.fetched.contains_key(place) && !requested.contains(place);
+        for (place, mut range) in wanted.into_iter().filter(|(place, _)| is_missing(place)) {
             range.bytes_max = range.bytes_max.max(self.grown_bytes.get(&place).copied().unwrap_or(0));
             bytes += usize::try_from(range.bytes_max).unwrap_or(0);
             if bytes > self.bytes_max && !ranges.is_empty() {
@@ -113,12 +127,20 @@ impl<'a> ReadAhead<'a> {
             }
             ranges.push((place, range));
         }
-        self.running = (!ranges.is_empty()).then(|| RunningFetch::start(self.client.clone(), Arc::new(ranges)));
+        self.running.extend((!ranges.is_empty()).then(|| RunningFetch::start(self.client.clone(), Arc::new(ranges))));
     }
 
-    /// Waits for the fetch that is under way.
-    async fn collect(&mut self) {
-        let Some(mut running) = self.running.take() else { return };
+    /// Takes the results that have arrived, and waits for those of `place` if they are under way.
+    async fn collect(&mut self, place: &TopicPartition) {
+        let is_due = |running: &RunningFetch| {
+            !running.results.is_empty() || running.ranges.iter().any(|(other, _)| other == place)
+        };
+        while let Some(running) = self.running.iter().position(is_due).and_then(|at| self.running.remove(at)) {
+            self.receive(running).await;
+        }
+    }
+
+    async fn receive(&mut self, mut running: RunningFetch) {
         let results = (&mut running.results).await.unwrap_or_default();
         for ((place, range), records) in running.ranges.iter().zip(results) {
             if let Some(records) = records {

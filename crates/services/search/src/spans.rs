@@ -3,7 +3,7 @@
 use super::cursor::Cursor;
 use super::query::{Query, Start};
 use ottla_client::admin::{LogOffsets, TopicDescription};
-use ottla_client::{Admin, At, CallError, Client, RequestError, Route, TopicPartition};
+use ottla_client::{Admin, At, CallError, Client, RequestError, Route, TopicPartition, pipelined};
 use ottla_messages::api_versions::ApiVersionsRequest;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -33,14 +33,20 @@ pub async fn spans(
 ) -> Result<Spans, RequestError> {
     let admin = &client.admin();
     let mut spans = Spans::default();
-    for (leader, offline) in Box::pin(offline(client, topic, &partitions)).await {
+    let (by_leader, ()) =
+        tokio::join!(Box::pin(offline(client, topic, &partitions)), client.look_up_leaders(&query.topic));
+    for (leader, offline) in by_leader {
         partitions.retain(|partition| !offline.contains(partition));
         spans.remarks.push(left_out(leader, &offline));
         let end = |partition: &i32| Some((*partition, query.since.as_ref()?.get(*partition)?.clone()));
         spans.ends.0.extend(offline.iter().filter_map(end));
     }
     let local_starts = local_starts(admin, query, &partitions).await?;
-    let mut logs = logs(admin, query, &partitions).await?;
+    let is_first_read = query.is_committed && query.rest.is_none() && query.since.is_none();
+    let written = async {
+        if is_first_read { offsets(admin, request(query, &partitions, At::Latest)).await } else { Ok(Vec::new()) }
+    };
+    let (mut logs, written) = tokio::try_join!(Box::pin(logs(admin, query, &partitions)), written)?;
     let has_gap = logs.iter().zip(&local_starts).any(|(log, local_start)| *local_start > Some(log.start));
     spans.skips_remote = has_gap && may_have_copies(admin, query, &partitions).await;
     for (log, local_start) in logs.iter_mut().zip(local_starts).filter(|_| spans.skips_remote) {
@@ -59,8 +65,7 @@ pub async fn spans(
         spans.wanted.0.push((partition, start..wanted.end.clamp(start, log.end)));
         spans.ends.0.push((partition, log.end..log.end));
     }
-    if query.is_committed && query.rest.is_none() && query.since.is_none() {
-        let written = offsets(admin, request(query, &partitions, At::Latest)).await?;
+    if logs.iter().zip(&written).any(|(log, written)| Some(log.end) < *written) {
         spans.remarks.extend(held_back(admin, query, &partitions, &written).await?);
     }
     Ok(spans)
@@ -116,10 +121,10 @@ async fn offline(
     for own in topic.partitions.iter().filter(|own| partitions.binary_search(&own.partition).is_ok()) {
         by_leader.entry(own.leader).or_default().push(own.partition);
     }
-    for leader in by_leader.keys().flatten().copied().collect::<Vec<_>>() {
-        if !is_silent(client, leader).await {
-            by_leader.remove(&Some(leader));
-        }
+    let leaders = Vec::from_iter(by_leader.keys().flatten().copied());
+    let silences = pipelined(leaders.iter().map(|leader| is_silent(client, *leader))).await;
+    for (leader, _) in leaders.into_iter().zip(silences).filter(|(_, is_silent)| !is_silent) {
+        by_leader.remove(&Some(leader));
     }
     by_leader
 }
@@ -169,15 +174,18 @@ async fn held_back(
 
 /// Returns the offsets that each of the partitions, in ascending order, has for a reader with the query's isolation.
 pub(super) async fn logs(admin: &Admin, query: &Query, partitions: &[i32]) -> Result<Vec<Range<i64>>, RequestError> {
-    let starts = offsets(admin, request(query, partitions, At::Earliest)).await?;
     let latest = request(query, partitions, At::Latest);
-    let ends = offsets(admin, if query.is_committed { latest.committed() } else { latest }).await?;
+    let (starts, ends) = tokio::try_join!(
+        offsets(admin, request(query, partitions, At::Earliest)),
+        offsets(admin, if query.is_committed { latest.committed() } else { latest }),
+    )?;
     let range = |(start, end): (Option<i64>, Option<i64>)| start.unwrap_or(0)..end.max(start).unwrap_or(0);
     Ok(starts.into_iter().zip(ends).map(range).collect())
 }
 
 fn request(query: &Query, partitions: &[i32], at: At) -> LogOffsets {
     LogOffsets::of(partitions.iter().map(|partition| TopicPartition::new(&query.topic, *partition)), at)
+        .via_known_leaders()
 }
 
 async fn offsets(admin: &Admin, request: LogOffsets) -> Result<Vec<Option<i64>>, RequestError> {

@@ -3,10 +3,10 @@
 //! A registry knows the rules of a schema, but not where the records of a topic have its id. The newest records show that.
 
 use crate::export::OwnedHeader;
-use ottla_client::admin::{Authorized, LogOffsets, Operation};
+use ottla_client::admin::{Authorized, LogOffsets, Operation, TopicDescription};
 use ottla_client::consume::ReadRange;
 use ottla_client::data::Part;
-use ottla_client::{At, Client, Record, RequestError, Topic, TopicPartition, pipelined};
+use ottla_client::{Admin, At, Client, Record, RequestError, Topic, TopicPartition, pipelined};
 use ottla_schema::Format;
 use ottla_schema::client::{SchemaId, UnrunRules, WriteContract, id_header, read_message_path};
 use ottla_wire::ErrorCode;
@@ -111,11 +111,17 @@ impl TopicStyle {
 
     async fn of_newest(client: &Client, topic: &str) -> Result<TopicStyle, RequestError> {
         let mut style = TopicStyle::default();
+        let admin = client.admin();
+        let (rights, described, ()) = tokio::join!(
+            admin.describe(Authorized::topic(topic)),
+            admin.describe(Topic::named(topic)),
+            client.look_up_leaders(topic),
+        );
         // Without this check, an audit log would count the fetch of a user who may only write as a denial.
-        if !client.admin().describe(Authorized::topic(topic)).await?.allows(Operation::Read) {
+        if !rights?.allows(Operation::Read) {
             return Ok(style);
         }
-        for (partition, log) in newest_first(client, topic).await? {
+        for (partition, log) in newest_first(&admin, &described?).await? {
             style.follow_end(client, &partition, log).await?;
             if style.has_seen_value {
                 break;
@@ -154,12 +160,14 @@ impl TopicStyle {
 }
 
 /// Returns the partitions that have a leader and records, with their offsets, beginning with that of the newest record.
-async fn newest_first(client: &Client, topic: &str) -> Result<Vec<(TopicPartition, Range<i64>)>, RequestError> {
-    let admin = client.admin();
-    let led = admin.describe(Topic::named(topic)).await?.partitions.into_iter().filter(|it| it.leader.is_some());
-    let partitions: Vec<_> = led.map(|it| TopicPartition::new(topic, it.partition)).collect();
-    let wanted =
-        [At::Earliest, At::Latest, At::Newest].map(|at| admin.describe(LogOffsets::of(partitions.clone(), at)));
+async fn newest_first(
+    admin: &Admin,
+    topic: &TopicDescription,
+) -> Result<Vec<(TopicPartition, Range<i64>)>, RequestError> {
+    let led = topic.partitions.iter().filter(|it| it.leader.is_some());
+    let partitions: Vec<_> = led.map(|it| TopicPartition::new(&topic.name, it.partition)).collect();
+    let wanted = [At::Earliest, At::Latest, At::Newest]
+        .map(|at| admin.describe(LogOffsets::of(partitions.clone(), at).via_known_leaders()));
     let mut found = pipelined(wanted).await.into_iter();
     let mut next = || found.next().expect("each call has a result");
     let starts = next()?;

@@ -98,6 +98,19 @@ async fn each_partition_has_its_own_result() {
 }
 
 #[tokio::test]
+async fn known_leaders_neither_await_nor_create_a_missing_topic() {
+    let (broker, admin) = cluster(&[]).await;
+    let missing = TopicPartition::new("missing", 0);
+    let lookups = broker.delay(ApiKey::Metadata, Duration::ZERO);
+    let ends = admin.describe(LogOffsets::of([place(0), missing.clone()], At::Latest).via_known_leaders());
+    let ends = ends.await.unwrap();
+    assert_eq!(ends[&place(0)].as_ref().unwrap().unwrap().offset, 0);
+    assert_eq!(code(ends[&missing].clone()), Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
+    assert!(lookups.met() <= 4, "{}", lookups.met());
+    assert_eq!(code(admin.describe(Topic::named("missing")).await), Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
+}
+
+#[tokio::test]
 async fn leader_that_has_moved_is_asked_again() {
     let (broker, admin) = cluster(&[]).await;
     let moved = broker.answer(ApiKey::ListOffsets, ErrorCode::NOT_LEADER_OR_FOLLOWER);

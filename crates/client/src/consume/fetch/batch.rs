@@ -165,6 +165,7 @@ impl Part {
     }
 
     /// Returns the next record that is wanted.
+    #[inline(always)]
     fn next<'r>(&'r self, place: &'r TopicPartition, records: &mut RecordIter<'r>) -> Option<Record<'r>> {
         loop {
             // All records were checked when the part was opened.
@@ -312,6 +313,7 @@ impl<'b> Records<'b> {
 impl<'b> Iterator for Records<'b> {
     type Item = Record<'b>;
 
+    #[inline(always)]
     fn next(&mut self) -> Option<Record<'b>> {
         while let Some(part) = self.batch.parts.get(self.part) {
             let records = self.records.get_or_insert_with(|| part.iter(None));

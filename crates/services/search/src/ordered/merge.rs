@@ -9,6 +9,7 @@ use ottla_client::consume::{RangeRecords, ReadRange, Records};
 use ottla_client::{At, Batch, Client, Record, RequestError, TopicPartition, Wait};
 use ottla_wire::ErrorCode;
 use std::cmp::Reverse;
+use std::collections::binary_heap::PeekMut;
 use std::collections::{BinaryHeap, VecDeque};
 use std::ops::{ControlFlow, Range};
 use std::time::Duration;
@@ -212,21 +213,18 @@ impl<'c> Merge<'c> {
 
     /// Hands out records until a batch is used up.
     fn drain<B>(&mut self, reader: Reader<'_, B>) -> ControlFlow<B> {
-        while let Some(Reverse(Turn { at, .. })) = self.ready.pop() {
+        while let Some(mut first) = self.ready.peek_mut() {
+            let at = first.0.at;
             let partition = &mut self.partitions[at];
-            let of_others = self.ready.peek().map(|Reverse(turn)| *turn);
-            let is_next =
-                |record: &&Record<'_>| of_others.is_none_or(|it| Turn { timestamp: (self.time_of)(record), at } < it);
-            while let Some(record) = partition.next().filter(is_next) {
-                reader(Step::Record(record))?;
-                partition.advance();
-            }
+            reader(Step::Record(partition.next().expect("a ready partition has a record")))?;
+            partition.advance();
             let Some(record) = partition.next() else {
+                PeekMut::pop(first);
                 partition.close();
                 self.waiting.push_back(at);
                 break;
             };
-            self.ready.push(Reverse(Turn { timestamp: (self.time_of)(record), at }));
+            first.0.timestamp = (self.time_of)(record);
         }
         ControlFlow::Continue(())
     }
@@ -251,6 +249,7 @@ impl Partition {
         self.open_bytes + self.fetched.as_ref().map_or(0, |fetched| fetched.bytes)
     }
 
+    #[inline]
     fn next(&self) -> Option<&Record<'_>> {
         self.open.as_ref()?.borrow_dependent().next.as_ref().filter(|record| record.offset < self.left.end)
     }

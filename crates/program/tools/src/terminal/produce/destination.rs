@@ -6,8 +6,9 @@ use crate::clients::wait_for_topic;
 use crate::connection::Properties;
 use crate::failure::Failure;
 use crate::{output, when};
+use futures_util::future::join;
 use ottla_client::admin::{Authorized, Configs, Operation, Operations};
-use ottla_client::{Client, RequestError, Topic, Wait};
+use ottla_client::{Admin, Client, RequestError, Topic, Wait};
 use ottla_wire::ErrorCode;
 use std::cell::Cell;
 
@@ -37,12 +38,11 @@ impl<'a> Destination<'a> {
         arguments: &'a Arguments,
         settings: &Properties,
     ) -> Result<Destination<'a>, Failure> {
-        let partitions = match partition_count(client, &arguments.topic) {
-            Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => None,
-            count => Some(count.map_err(Failure::of)?),
+        let (partitions, rights) = match partitions_and_rights(&client.admin(), &arguments.topic) {
+            Ok((count, rights)) => (Some(count), rights),
+            Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => (None, Operations::NONE),
+            Err(error) => return Err(Failure::of(error)),
         };
-        let rights = partitions.map(|_| client.admin().describe(Authorized::topic(&arguments.topic)).wait());
-        let rights = rights.transpose().map_err(Failure::of)?.unwrap_or(Operations::NONE);
         // A check that needs more rights is left out, so that no audit log counts it as a denial.
         let described = rights
             .allows(Operation::DescribeConfigs)
@@ -121,8 +121,10 @@ impl<'a> Destination<'a> {
     }
 }
 
-fn partition_count(client: &Client, topic: &str) -> Result<i32, RequestError> {
-    Ok(client.admin().describe(Topic::named(topic)).wait()?.partitions.len().try_into().unwrap_or(i32::MAX))
+fn partitions_and_rights(admin: &Admin, topic: &str) -> Result<(i32, Operations), RequestError> {
+    let (described, rights) =
+        join(admin.describe(Topic::named(topic)), admin.describe(Authorized::topic(topic))).wait();
+    Ok((described?.partitions.len().try_into().unwrap_or(i32::MAX), rights?))
 }
 
 /// A user who may only write gets the refusals of the brokers instead of the checks that need further rights.

@@ -94,6 +94,9 @@ impl<'a> Job<'a> {
         client: &Client,
         settings: &Properties,
     ) -> Result<Job<'a>, Failure> {
+        if !arguments.dry_run {
+            client.connect_for_writes(&arguments.topic);
+        }
         let (encodings, destination) = std::thread::scope(|threads| {
             let destination = threads.spawn(|| Destination::describe(client, arguments, settings));
             (
