@@ -174,6 +174,7 @@ impl SqlSession {
         name: &Identifier,
         out: &mut dyn ResultSink,
     ) -> Checked<()> {
+        let all = Vec::from_iter(catalog.queries().map(|(_, query)| query));
         for (entry, query) in queries_named(catalog, name)?.into_iter().filter_map(|it| Some((it, it.query.as_ref()?)))
         {
             let mut lines = vec![format!("{};", entry.statement), String::new()];
@@ -182,6 +183,7 @@ impl SqlSession {
                 lines.push(format!("The query {name} is {state}, and its lag is {lag}. {note}"));
             }
             lines.extend(query.settings.statements().chain(query.sources.iter().map(Relation::definition)));
+            lines.extend(query.view.is_none().then(|| query.partitioner_advice(&all)).flatten());
             lines.extend([
                 String::new(),
                 view_plan(query)

@@ -1,8 +1,8 @@
-//! What an operator can do about a query that has stopped.
+//! What an operator can do about a query that has stopped, or that costs more than it has to.
 
 use super::chain::QueryChains;
 use super::query::StoredQuery;
-use crate::catalog::Relation;
+use crate::catalog::{Partitioner, Relation};
 use crate::settings::{SUM_TYPE, TOLERANCE};
 use ottla_streams::{IntegrityError, progress_topic};
 
@@ -19,6 +19,34 @@ impl StoredQuery {
                 .iter()
                 .zip(&result.value.columns)
                 .any(|(old, new)| old.0 != new.0 || old.1.declarable() != new.1.declarable())
+        })
+    }
+
+    /// Returns advice if `PARTITIONER` would save a repartition topic, on sources that lack it and are no results of queries.
+    pub(crate) fn partitioner_advice(&self, all: &[&StoredQuery]) -> Option<String> {
+        let is_result = |source: &Relation| all.iter().any(|query| query.target.name == source.name);
+        let is_open = |source: &Relation| source.partitioner.is_none() && !is_result(source);
+        // The sides of a join need the same partitioner.
+        let declared = self.sources.iter().filter_map(|source| source.partitioner).find(|it| *it != Partitioner::Other);
+        let mut placed = self.clone();
+        for source in placed.sources.iter_mut().filter(|source| is_open(source)) {
+            source.partitioner = declared.or(Some(Partitioner::Murmur2));
+        }
+        let plans = [self.plan().ok()?, placed.plan().ok()?];
+        let is_saved = |at: usize| plans.each_ref().map(|plan| plan.sources[at].is_placement_checked) == [false, true];
+        let saving = self.sources.iter().enumerate().filter(|(at, source)| is_open(source) && is_saved(*at));
+        let names = Vec::from_iter(saving.map(|(_, source)| &*source.name));
+        let values = match declared {
+            Some(Partitioner::Crc32) => "'CRC32' if librdkafka writes",
+            Some(_) => "'MURMUR2' if Java's producers write",
+            None => "'MURMUR2' if Java's producers write, or 'CRC32' if librdkafka writes",
+        };
+        (!names.is_empty()).then(|| {
+            format!(
+                "The option PARTITIONER on {} would save a repartition topic: {values} all records. Add it with CREATE OR \
+                 REPLACE, then drop this query and create it again. With a wrong value, the query stops.",
+                names.join(" and ")
+            )
         })
     }
 
@@ -53,5 +81,48 @@ pub(super) fn of_lost_data(error: &IntegrityError, group: &str) -> String {
             "{error}. For exact results, {ANEW}. To go on with inexact ones, PAUSE it, run `ottla consumer-groups --group {group} {}`, and RESUME it",
             error.reset_options()
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::TestBench;
+
+    const BY_KEY: &str = "CREATE TABLE r AS SELECT k, SUM(v) FROM s GROUP BY k";
+    const JOIN: &str = "CREATE STREAM r AS SELECT k, w FROM s JOIN t ON k = id";
+
+    /// Returns the sources and values in the advice for the query of `r`. The options are those of `s`.
+    fn advised(options: &str, statements: &str) -> Option<String> {
+        let mut bench = TestBench::default();
+        bench.run_all(&format!(
+            "CREATE STREAM s (k INT KEY, v INT) WITH (VALUE_FORMAT='JSON', {options});
+             CREATE TABLE t (id INT PRIMARY KEY, w INT) WITH (VALUE_FORMAT='JSON', PARTITIONS=4); {statements}"
+        ));
+        let all = Vec::from_iter(bench.catalog.queries().map(|(_, query)| query));
+        let advice = all.iter().find(|query| query.target.name == "R").unwrap().partitioner_advice(&all)?;
+        let sources = advice.split_once(" on ")?.1.split_once(" would")?.0;
+        Some(format!(
+            "{sources}: {}",
+            Vec::from_iter(["MURMUR2", "CRC32"].into_iter().filter(|it| advice.contains(it))).join(" ")
+        ))
+    }
+
+    #[test]
+    fn partitioner_is_advised_only_where_it_saves_a_repartition_topic() {
+        assert_eq!(advised("PARTITIONS=4", BY_KEY).as_deref(), Some("S: MURMUR2 CRC32"));
+        assert_eq!(advised("PARTITIONS=4", JOIN).as_deref(), Some("S and T: MURMUR2 CRC32"));
+        assert_eq!(advised("PARTITIONS=4", "CREATE TABLE r AS SELECT v, COUNT(*) FROM s GROUP BY v"), None);
+        assert_eq!(advised("PARTITIONS=4", "CREATE STREAM r AS SELECT * FROM s"), None);
+        for options in ["PARTITIONS=1", "PARTITIONS=4, PARTITIONER='CRC32'", "PARTITIONS=4, PARTITIONER='OTHER'"] {
+            assert_eq!(advised(options, BY_KEY), None, "{options}");
+        }
+    }
+
+    #[test]
+    fn advice_names_only_sources_that_take_the_option_and_values_that_fit() {
+        assert_eq!(advised("PARTITIONS=4, PARTITIONER='CRC32'", JOIN).as_deref(), Some("T: CRC32"));
+        let over_result = "CREATE STREAM u AS SELECT * FROM s;
+            CREATE TABLE r AS SELECT k, COUNT(*) FROM u WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY k";
+        assert_eq!(advised("PARTITIONS=4", over_result), None);
     }
 }
