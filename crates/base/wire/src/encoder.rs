@@ -198,6 +198,7 @@ impl Encoder {
     }
 
     /// A zigzag varint of 64 bits (inside records).
+    #[inline]
     pub fn varlong(&mut self, value: i64) {
         let mut value = ((value << 1) ^ (value >> 63)) as u64;
         while value >= 0x80 {

@@ -94,6 +94,7 @@ impl QueryBudget {
     }
 
     /// Checks that there is room for so many further bytes, and time to compute them.
+    #[inline]
     pub(crate) fn admit(&self, bytes: usize) -> Checked<()> {
         let needed = self.held.load(Relaxed).saturating_add(self.passing.load(Relaxed)).saturating_add(bytes);
         if needed > self.limits.query_bytes {

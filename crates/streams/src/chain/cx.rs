@@ -152,6 +152,7 @@ impl Cx {
     }
 
     /// Makes an input record the one at hand, in the memory of the one before if nothing needs that any more.
+    #[inline]
     pub(crate) fn take_up(&self, record: RawRecord) -> Rc<RawRecord> {
         let mut source = self.source.borrow_mut();
         match Rc::get_mut(&mut source) {

@@ -47,6 +47,7 @@ impl RowsByStep {
 }
 
 /// This runs after each record, and most tasks never have an entry.
+#[inline]
 fn clear<K, V>(entries: &RefCell<HashMap<K, V>>) {
     if !entries.borrow().is_empty() {
         entries.take();

@@ -173,6 +173,7 @@ impl Task {
     }
 
     /// Runs a record, with the time it has, through the operators.
+    #[inline(always)]
     pub(crate) fn process(&self, source: SourceId, record: RawRecord) -> Result<(), Fault> {
         let cx = &self.cx;
         cx.silence.end();

@@ -131,6 +131,7 @@ impl<'a> RecordIter<'a> {
         self
     }
 
+    #[inline(always)]
     fn record(&mut self) -> Result<Record<'a>, What> {
         let record = nullable(&mut self.rest)?.ok_or("its length is negative")?;
         let (_attributes, mut rest) = record.split_first().ok_or("it is empty")?;
@@ -138,7 +139,10 @@ impl<'a> RecordIter<'a> {
         let offset_delta = varint(&mut rest)?;
         let key = nullable(&mut rest)?;
         let value = nullable(&mut rest)?;
-        headers(rest)?;
+        // Most records end with a single zero: no headers.
+        if rest != [0] {
+            headers(rest)?;
+        }
         let count = varint(&mut rest)?;
         Ok(Record {
             offset: Offset(self.base_offset.wrapping_add(i64::from(offset_delta))),
@@ -154,6 +158,7 @@ impl<'a> RecordIter<'a> {
 impl<'a> Iterator for RecordIter<'a> {
     type Item = Result<Record<'a>, BatchError>;
 
+    #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
         if self.index >= self.count {
             return None;
@@ -169,6 +174,7 @@ impl<'a> Iterator for RecordIter<'a> {
 }
 
 /// Bytes with a length in front, null when it is negative.
+#[inline(always)]
 fn nullable<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, What> {
     let Ok(length) = usize::try_from(varint(rest)?) else {
         return Ok(None);

@@ -170,7 +170,7 @@ pub(super) fn skip(rest: &mut &[u8], length: i32) -> Result<(), What> {
 }
 
 /// A zigzag varint of at most 5 bytes. One and two bytes, which nearly all are, go without a loop.
-#[inline]
+#[inline(always)]
 pub(super) fn varint(rest: &mut &[u8]) -> Result<i32, What> {
     let raw = match **rest {
         [first, ref after @ ..] if first < 0x80 => {
@@ -181,13 +181,13 @@ pub(super) fn varint(rest: &mut &[u8]) -> Result<i32, What> {
             *rest = after;
             u32::from(first & 0x7f) | u32::from(second) << 7
         }
-        _ => long(rest, 5, u32::MAX.into())? as u32,
+        _ => take_long(rest, 5, u32::MAX.into())? as u32,
     };
     Ok((raw >> 1) as i32 ^ -((raw & 1) as i32))
 }
 
 /// A zigzag varint of at most 10 bytes.
-#[inline]
+#[inline(always)]
 pub(super) fn varlong(rest: &mut &[u8]) -> Result<i64, What> {
     let raw = match **rest {
         [first, ref after @ ..] if first < 0x80 => {
@@ -198,9 +198,21 @@ pub(super) fn varlong(rest: &mut &[u8]) -> Result<i64, What> {
             *rest = after;
             u64::from(first & 0x7f) | u64::from(second) << 7
         }
-        _ => long(rest, 10, u64::MAX)?,
+        // The records of a batch may be minutes apart.
+        [first, second, third, ref after @ ..] if third < 0x80 => {
+            *rest = after;
+            u64::from(first & 0x7f) | u64::from(second & 0x7f) << 7 | u64::from(third) << 14
+        }
+        _ => take_long(rest, 10, u64::MAX)?,
     };
     Ok((raw >> 1) as i64 ^ -((raw & 1) as i64))
+}
+
+/// Calls [`long`] with a copy of the slice, so that the caller can keep its own in registers.
+#[inline(always)]
+fn take_long(rest: &mut &[u8], bytes_max: usize, value_max: u64) -> Result<u64, What> {
+    let mut copy = *rest;
+    long(&mut copy, bytes_max, value_max).inspect(|_| *rest = copy)
 }
 
 #[inline(never)]

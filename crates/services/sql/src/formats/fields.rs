@@ -13,6 +13,8 @@ pub(super) struct FieldMatch {
     schema: Arc<Schema>,
     /// A position among the fields, and whether the values of that field need no conversion.
     fields: Vec<(usize, bool)>,
+    /// Whether each column has the position of its field, and needs no conversion.
+    is_identity: bool,
 }
 
 fn is_verbatim(schema: &Schema, of: &SqlType) -> bool {
@@ -37,7 +39,8 @@ impl FieldMatch {
         };
         let fields: Vec<_> = columns.iter().map(field).collect::<Option<_>>()?;
         let is_shared = BTreeSet::from_iter(fields.iter().map(|(at, _)| at)).len() < fields.len();
-        (!fields.is_empty() && !is_shared).then(|| FieldMatch { schema: schema.clone(), fields })
+        let is_identity = fields.iter().enumerate().all(|(at, field)| *field == (at, true));
+        (!fields.is_empty() && !is_shared).then(|| FieldMatch { schema: schema.clone(), fields, is_identity })
     }
 
     pub(super) fn is_of(&self, schema: &Arc<Schema>) -> bool {
@@ -45,7 +48,11 @@ impl FieldMatch {
     }
 
     /// Like [`import`], for the values of a struct.
-    pub(super) fn import(&self, values: &mut [Value], columns: &[(String, SqlType)]) -> Computed<Vec<Value>> {
+    #[inline]
+    pub(super) fn import(&self, values: &mut Vec<Value>, columns: &[(String, SqlType)]) -> Computed<Vec<Value>> {
+        if self.is_identity && values.len() == columns.len() {
+            return Ok(std::mem::take(values));
+        }
         let mut row = Vec::with_capacity(columns.len());
         for ((at, is_verbatim), (name, of)) in self.fields.iter().zip(columns) {
             let value = values.get_mut(*at).map(std::mem::take).unwrap_or_default();

@@ -4,6 +4,7 @@ use super::connect::of_integer;
 use crate::types::{Computed, SqlType, bad};
 use ottla_connector::Value;
 
+#[inline]
 pub(super) fn read(bytes: &[u8], to: &SqlType) -> Computed<Value> {
     let value = match to {
         _ if to.is_text() => str::from_utf8(bytes).ok().map(|text| Value::String(text.to_owned())),

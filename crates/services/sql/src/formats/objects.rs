@@ -4,7 +4,7 @@ use super::encoding::NameCase;
 use super::json::{is_expected, read_json};
 use crate::types::{Computed, SqlType};
 use ottla_connector::data::Field;
-use ottla_connector::data::json::split::{MemberLayout, members};
+use ottla_connector::data::json::split::{MemberLayout, ScannedValue, members};
 use ottla_connector::data::json::{Format, in_field, string};
 use ottla_connector::{Schema, Value};
 
@@ -26,26 +26,55 @@ pub(super) struct ObjectWriter(Vec<Vec<u8>>);
 
 impl ObjectReader {
     /// Returns None for a record with another layout, and for a wrong one.
+    #[inline(always)]
     pub(super) fn read(&mut self, json: &str, columns: &[(String, SqlType)], case: NameCase) -> Option<Vec<Value>> {
+        let mut values: Vec<Value> = columns.iter().map(|_| Value::Null).collect();
+        self.fill(&mut values, json, columns, case).then_some(values)
+    }
+
+    /// Writes the columns of a record into a row of nulls. Returns false where [`ObjectReader::read`] returns None.
+    fn fill(&mut self, row: &mut [Value], json: &str, columns: &[(String, SqlType)], case: NameCase) -> bool {
         let mut is_usual = true;
-        let values = self.known.as_ref().and_then(|(layout, targets)| {
-            let mut values: Vec<Value> = columns.iter().map(|_| Value::Null).collect();
-            layout.each_value(json, |at, json| {
+        let filled = self.known.as_ref().and_then(|(layout, targets)| {
+            layout.each_value(json, |at, value| {
                 let Some(column) = targets[at] else { return Some(()) };
-                is_usual &= is_expected(json, &columns[column].1);
-                read_json(json, &columns[column].1, case).ok().map(|value| values[column] = value)
-            })?;
-            Some(values)
+                let of = &columns[column].1;
+                if !put_plain(value, of, &mut row[column]) {
+                    is_usual &= is_expected(value.text, of);
+                    row[column] = read_json(value.text, of, case).ok()?;
+                }
+                Some(())
+            })
         });
-        self.was_usual = is_usual && values.is_some();
-        if values.is_none() {
+        self.was_usual = is_usual && filled.is_some();
+        if filled.is_none() {
             if self.misses == 0 {
                 self.known = MemberLayout::of(json).zip(targets(json, columns, case));
             }
             self.misses = (self.misses + 1) % MISSES_MAX;
         }
-        values
+        filled.is_some()
     }
+}
+
+/// Puts a plain text or a short integer in the place of a null, if the column expects it. These are most values of most topics.
+#[inline(always)]
+fn put_plain(ScannedValue { text, is_plain }: ScannedValue<'_>, of: &SqlType, null: &mut Value) -> bool {
+    // An assignment would build the value on the stack first, while it drops the null.
+    let mut put = |value| std::mem::forget(std::mem::replace(null, value));
+    match (of, text.as_bytes()) {
+        (SqlType::String | SqlType::TimeText, [b'"', ..]) if is_plain => {
+            put(Value::String(text[1..text.len() - 1].to_owned()))
+        }
+        (SqlType::BigInt | SqlType::InferredInteger, _)
+            if text.len() < 19
+                && let Ok(number) = text.parse() =>
+        {
+            put(Value::Int64(number))
+        }
+        _ => return false,
+    }
+    true
 }
 
 /// Returns None unless each column has one member at most, and each member one column.
@@ -116,5 +145,21 @@ mod tests {
         }
         // The first two records follow three records with their layout, and three others follow only themselves.
         assert_eq!(taken, 2 * 3 + 3);
+    }
+
+    #[test]
+    fn each_value_in_a_known_layout_is_that_of_the_plain_reader() {
+        let numbers = "0 -0 -12 007 +5 1.0 1e3 999999999999999999 9223372036854775807 9223372036854775808 null true";
+        let texts = [r#""""#, r#""12""#, r#""é""#, r#""a\"b""#, r#""\u00e9\n""#, "\"a\tb\"", r#""open"#];
+        for of in [SqlType::BigInt, SqlType::InferredInteger, SqlType::String, SqlType::TimeText] {
+            let columns = vec![("A".to_owned(), of)];
+            for value in numbers.split(' ').chain(texts) {
+                let mut reader = ObjectReader::default();
+                reader.read(r#"{"a":null}"#, &columns, Capitals);
+                let record = format!(r#"{{"a":{value}}}"#);
+                let plain = read_json(&record, &SqlType::Struct(columns.clone()), Capitals).ok();
+                assert_eq!(reader.read(&record, &columns, Capitals).map(Value::Struct), plain, "{record} {columns:?}");
+            }
+        }
     }
 }

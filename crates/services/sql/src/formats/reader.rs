@@ -115,15 +115,29 @@ impl PartReader {
     }
 
     /// Returns the wanted columns, or None if the bytes stand for null.
+    ///
+    /// This and its callers are inlined, because a row that is returned through memory stalls the processor in each of them.
+    #[inline(always)]
     pub(crate) fn read(&mut self, bytes: &[u8], headers: SchemaHeaders<'_>) -> Result<Option<Vec<Value>>, CodecError> {
+        let PartEncoding { format, is_wrapped, case, .. } = self.layout.encoding;
+        if let (RecordFormat::Json, SqlType::Struct(columns)) = (format, &self.read_as)
+            && let Some(values) = self.objects.read(text(bytes)?.trim_ascii(), columns, case)
+        {
+            return Ok(if is_wrapped { Some(values) } else { self.columns_of(Value::Struct(values)) });
+        }
+        if format == RecordFormat::Kafka {
+            // This format has one column at most.
+            let Some(at) = self.wanted.first() else { return Ok(Some(Vec::new())) };
+            return Ok(Some(vec![kafka::read(bytes, &self.layout.columns[*at].1)?]));
+        }
+        self.read_any(bytes, headers)
+    }
+
+    fn read_any(&mut self, bytes: &[u8], headers: SchemaHeaders<'_>) -> Result<Option<Vec<Value>>, CodecError> {
         let whole = match self.layout.encoding.format {
             RecordFormat::None => return Ok(None),
             RecordFormat::Delimited => return Ok(Some(self.read_line(text(bytes)?)?)),
-            RecordFormat::Kafka => {
-                // This format has one column at most.
-                let only = self.wanted.first().map(|at| kafka::read(bytes, &self.layout.columns[*at].1)).transpose()?;
-                return Ok(Some(only.map_or_else(Vec::new, |value| vec![value])));
-            }
+            RecordFormat::Kafka => unreachable!("`read` takes this format"),
             RecordFormat::Json => self.read_json(text(bytes)?.trim_ascii())?,
             RecordFormat::ConnectJson => {
                 let Data { schema, value } = self.envelopes.read(text(bytes)?.trim_ascii())?;
@@ -139,11 +153,16 @@ impl PartReader {
                 self.read_payload(Some(PartSchemaId::new(self.part, id).with_origin(headers.origin)), bytes)?
             }
         };
-        Ok(match whole {
+        Ok(self.columns_of(whole))
+    }
+
+    #[inline]
+    fn columns_of(&self, whole: Value) -> Option<Vec<Value>> {
+        match whole {
             Value::Null => None,
             Value::Struct(values) if self.layout.encoding.is_wrapped => Some(values),
             only => Some(if self.wanted.is_empty() { Vec::new() } else { vec![only] }),
-        })
+        }
     }
 
     /// Returns true only if the last record was plain JSON with the names of an earlier one, and without [`json::JsonSurprises`].
@@ -164,12 +183,7 @@ impl PartReader {
     }
 
     /// An object or an array is checked while it is split. The whole text is checked only if that has not happened.
-    fn read_json(&mut self, json: &str) -> Computed<Value> {
-        if let SqlType::Struct(columns) = &self.read_as
-            && let Some(values) = self.objects.read(json, columns, self.layout.encoding.case)
-        {
-            return Ok(Value::Struct(values));
-        }
+    fn read_json(&self, json: &str) -> Computed<Value> {
         let value = json::read_json(json, &self.read_as, self.layout.encoding.case);
         if (value.is_err() || !self.read_as.is_nested()) && serde_json::from_str::<IgnoredAny>(json).is_err() {
             return Err(bad("it is no JSON"));
@@ -232,19 +246,28 @@ impl PartReader {
         Ok(renamed)
     }
 
-    fn read_payload(&mut self, id: Option<PartSchemaId>, bytes: &[u8]) -> Result<Value, CodecError> {
-        if !self.known.contains_key(&id) {
-            let schema = id
-                .clone()
-                .map_or_else(|| parsed(&self.layout.definition()?), |id| self.schemas.of_record(&self.topic, id))?;
-            if self.known.len() == SCHEMAS_MAX {
-                self.known.clear();
-            }
-            let reader = self.payload_reader(schema, id.as_ref().map(|named| named.id))?;
-            self.known.insert(id.clone(), reader);
+    /// Fetches the schema that a record names, and returns its reader.
+    #[cold]
+    fn learn(&mut self, id: Option<&PartSchemaId>) -> Result<&mut Box<dyn PayloadReader>, CodecError> {
+        let schema = match id {
+            Some(id) => self.schemas.of_record(&self.topic, id.clone())?,
+            None => parsed(&self.layout.definition()?)?,
+        };
+        if self.known.len() == SCHEMAS_MAX {
+            self.known.clear();
         }
-        let Data { mut schema, mut value } = self.known.get_mut(&id).expect("the reader is known now").decode(bytes)?;
-        self.written.clone_from(&schema);
+        let reader = self.payload_reader(schema, id.map(|named| named.id))?;
+        Ok(self.known.entry(id.cloned()).or_insert(reader))
+    }
+
+    fn read_payload(&mut self, id: Option<PartSchemaId>, bytes: &[u8]) -> Result<Value, CodecError> {
+        let Data { mut schema, mut value } = match self.known.get_mut(&id) {
+            Some(reader) => reader.decode(bytes)?,
+            None => self.learn(id.as_ref())?.decode(bytes)?,
+        };
+        if self.written.as_ref().map(Arc::as_ptr) != schema.as_ref().map(Arc::as_ptr) {
+            self.written.clone_from(&schema);
+        }
         let PartEncoding { format, schema_id, is_wrapped, .. } = self.layout.encoding;
         let is_other = |own: &SchemaId| id.as_ref().is_some_and(|named| named.id != *own);
         let own_id = schema_id.map(SchemaId::Number).filter(is_other);
@@ -254,7 +277,9 @@ impl PartReader {
             schema = Some(self.present_message(written.clone(), named, bytes)?);
         }
         let own_id = own_id.filter(|_| format == RecordFormat::Avro);
-        if let Some((own_id, mut named)) = own_id.filter(|_| self.newest.get().is_none()).zip(id) {
+        if let Some(own_id) = own_id.filter(|_| self.newest.get().is_none())
+            && let Some(mut named) = id
+        {
             named.id = own_id;
             _ = self.newest.set(self.reader_schema(named)?);
         }
@@ -284,6 +309,9 @@ impl PartReader {
     }
 }
 
+#[inline]
 pub(crate) fn text(bytes: &[u8]) -> Computed<&str> {
-    str::from_utf8(bytes).map(|text| text.trim_start_matches('\u{feff}')).map_err(|_| bad("it is no text in UTF-8"))
+    simdutf8::basic::from_utf8(bytes)
+        .map(|text| text.trim_start_matches('\u{feff}'))
+        .map_err(|_| bad("it is no text in UTF-8"))
 }

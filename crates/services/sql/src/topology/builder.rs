@@ -269,6 +269,7 @@ impl Evaluator {
     }
 
     /// Returns the key and the row of a record's result, in a query without `EXPLODE`.
+    #[inline(always)]
     fn selected<'r>(&self, record: Record<'r, SqlRow, SqlRow>) -> Computed<Option<[Cow<'r, SqlRow>; 2]>> {
         let plan = &*self.plan;
         let is_table = plan.input_kind == RelationKind::Table;

@@ -67,8 +67,12 @@ impl MaskedReader {
     }
 
     /// Like [`PartReader::read`].
+    #[inline(always)]
     pub(super) fn read(&mut self, bytes: &[u8], headers: SchemaHeaders<'_>) -> Result<Option<Vec<Value>>, CodecError> {
-        let mut values = self.reader.as_mut().map_or(Ok(Some(Vec::new())), |reader| reader.read(bytes, headers))?;
+        let mut values = match &mut self.reader {
+            Some(reader) => reader.read(bytes, headers)?,
+            None => Some(Vec::new()),
+        };
         if let (Some(values), Some(columns)) = (&mut values, &self.concealed) {
             values.resize(columns.len(), Value::Null);
             put_placeholders(columns, values);

@@ -27,6 +27,7 @@ impl ResultEncoder {
         ResultEncoder { target, style, schemas, ready: None, spare: WrittenRecord::default() }
     }
 
+    #[inline]
     pub(super) fn send(&mut self, result: Record<'_, SqlRow, SqlRow>, out: &mut RawSink<'_>) -> Result<(), CodecError> {
         let ResultEncoder { target, style, schemas, ready, spare } = self;
         let (writer, framing) = match ready {

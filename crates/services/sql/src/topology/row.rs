@@ -34,6 +34,7 @@ impl SqlRow {
     }
 
     /// Returns a key. One whose only value is null is no key.
+    #[inline]
     pub(crate) fn key(mut values: Vec<Value>) -> SqlRow {
         for value in &mut values {
             // The bytes of -0.0 differ from those of 0.0.

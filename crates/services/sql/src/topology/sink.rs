@@ -69,6 +69,7 @@ impl RecordWriter {
     }
 
     /// Like `write`, in the memory of a record that is no longer needed.
+    #[inline(always)]
     pub(crate) fn write_in(
         &self,
         key: &SqlRow,
@@ -92,6 +93,7 @@ impl RecordWriter {
         })
     }
 
+    #[inline(always)]
     fn write_key(&self, key: &SqlRow, spare: WrittenKey) -> Result<WrittenKey, CodecError> {
         let (columns, bounds) = key.values().split_at(self.key_columns.min(key.values().len()));
         let mut bytes =

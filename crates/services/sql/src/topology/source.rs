@@ -75,25 +75,26 @@ impl RecordReader {
         RecordReader::new(&source, schemas, Mask::default())
     }
 
+    #[inline(always)]
     pub(crate) fn read<B: Deref<Target = [u8]>>(
         &mut self,
         record: Record<'_, Option<B>, Option<B>>,
     ) -> Result<SourceRow, CodecError> {
         let headers =
             |part| SchemaHeaders::of(record.headers.iter().map(|it| (it.name.as_bytes(), it.value.as_deref())), part);
-        let raw_key = record.key.as_deref();
-        let key = match raw_key.filter(|_| self.source.needs_key) {
+        let key = match record.key.as_deref().filter(|_| self.source.needs_key) {
             Some(bytes) => self.read_key(bytes, headers(Part::Key)).map_err(|error| unreadable(Part::Key, error))?,
             None => SqlRow::Null,
         };
         // The raw value is within reach also where it fits no column.
         let is_raw = self.wanted.is_empty() && self.source.fields.contains(&SourceField::ValueText);
-        let values = record
-            .value
-            .as_deref()
-            .map(|bytes| if is_raw { Ok(Some(Vec::new())) } else { self.values.read(bytes, headers(Part::Value)) })
-            .transpose();
-        let values = values.map_err(|error| unreadable(Part::Value, error))?.flatten();
+        let values = match record.value.as_deref() {
+            None => None,
+            Some(_) if is_raw => Some(Vec::new()),
+            Some(bytes) => {
+                self.values.read(bytes, headers(Part::Value)).map_err(|error| unreadable(Part::Value, error))?
+            }
+        };
         let Some(values) = values.or_else(|| self.source.has_tombstone_rows.then(Vec::new)) else {
             return Ok(SourceRow { key, row: SqlRow::Null, timestamp: record.timestamp });
         };
@@ -101,11 +102,22 @@ impl RecordReader {
         if self.has_only_values && values.len() == self.source.fields.len() {
             return Ok(SourceRow { key, row: SqlRow::Values(values), timestamp });
         }
+        Ok(SourceRow { row: self.with_other_fields(values, &key, record, timestamp), key, timestamp })
+    }
+
+    /// Returns the row of a record whose value columns are read.
+    fn with_other_fields<B: Deref<Target = [u8]>>(
+        &self,
+        values: Vec<Value>,
+        key: &SqlRow,
+        record: Record<'_, Option<B>, Option<B>>,
+        timestamp: i64,
+    ) -> SqlRow {
         let mut values = values.into_iter();
         let field = |field: &SourceField| match field {
             SourceField::Value(_) => values.next().unwrap_or_default(),
             SourceField::KeyText if self.mask.touches(Part::Key) => Value::String(MASKED.to_owned()),
-            SourceField::KeyText => raw_key.map_or(Value::Null, key_text),
+            SourceField::KeyText => record.key.as_deref().map_or(Value::Null, key_text),
             SourceField::ValueText if self.mask.touches(Part::Value) => Value::String(MASKED.to_owned()),
             SourceField::ValueText => record.value.as_deref().map_or(Value::Null, text_of),
             SourceField::HeaderTexts => self.header_texts(record.headers),
@@ -113,9 +125,9 @@ impl RecordReader {
             SourceField::Time => Value::Int64(timestamp),
             SourceField::Partition => Value::Int32(record.partition),
             SourceField::Offset => Value::Int64(record.offset),
-            SourceField::Key(_) | SourceField::WindowBound(_) => self.source.field_of_key(field, &key),
+            SourceField::Key(_) | SourceField::WindowBound(_) => self.source.field_of_key(field, key),
         };
-        Ok(SourceRow { row: SqlRow::Values(self.source.fields.iter().map(field).collect()), key, timestamp })
+        SqlRow::Values(self.source.fields.iter().map(field).collect())
     }
 
     /// Returns true only if the last value was plain JSON that its inferred columns show as it is.
@@ -128,6 +140,7 @@ impl RecordReader {
         if part == Part::Key { &self.keys } else { &self.values }.written_schema()
     }
 
+    #[inline(always)]
     fn read_key(&mut self, mut bytes: &[u8], headers: SchemaHeaders<'_>) -> Result<SqlRow, CodecError> {
         let mut last_time = || {
             let (rest, time) = bytes.split_last_chunk().ok_or_else(|| bad("it is too short for its window"))?;
@@ -142,7 +155,7 @@ impl RecordReader {
             Some(KeyWindow::Session) => Some([last_time()?, last_time()?]),
         };
         let has_columns = !self.source.relation.key.columns.is_empty();
-        let mut values = has_columns.then(|| self.keys.read(bytes, headers)).transpose()?.flatten().unwrap_or_default();
+        let mut values = if has_columns { self.keys.read(bytes, headers)?.unwrap_or_default() } else { Vec::new() };
         if let Some(bounds) = bounds {
             values.resize(self.source.relation.key.columns.len(), Value::Null);
             values.extend(bounds.map(Value::Int64));
@@ -151,6 +164,7 @@ impl RecordReader {
         Ok(if self.source.relation.is_view { SqlRow::Values(values) } else { SqlRow::key(values) })
     }
 
+    #[inline]
     fn time_of(&self, key: &SqlRow, values: &[Value]) -> Computed<Option<i64>> {
         let Some((field, pattern)) = &self.time else { return Ok(None) };
         let value = match field {

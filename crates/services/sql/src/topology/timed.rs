@@ -52,6 +52,7 @@ impl TimedReader {
         Ok(self.keep(record.partition, DecodedRecord { offset: record.offset, parts: None, row }))
     }
 
+    #[inline(always)]
     pub(super) fn read<B: Deref<Target = [u8]>>(
         &mut self,
         record: Record<'_, Option<B>, Option<B>>,
@@ -62,7 +63,10 @@ impl TimedReader {
                 && known.parts.as_ref().is_none_or(|parts| parts.each_ref().map(Option::as_deref) == own)
         };
         let known = self.next.get_mut(&record.partition).and_then(|next| next.take_if(is_it));
-        known.map_or_else(|| self.reader.read(record), |known| Ok(known.row))
+        match known {
+            Some(known) => Ok(known.row),
+            None => self.reader.read(record),
+        }
     }
 
     /// Returns the time of the row.

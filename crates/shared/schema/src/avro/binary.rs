@@ -35,7 +35,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads an `int` or a `long`.
-    #[inline]
+    #[inline(always)]
     pub fn long(&mut self) -> Option<i64> {
         let zigzag = decode_varint(&mut self.0).ok()?;
         Some((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed())

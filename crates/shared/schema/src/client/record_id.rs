@@ -31,6 +31,7 @@ pub struct PartSchemaId {
 
 impl PartSchemaId {
     /// Returns the id as a key or a value names it.
+    #[inline]
     #[must_use]
     pub fn new(part: Part, id: SchemaId) -> PartSchemaId {
         PartSchemaId { is_of_key: part == Part::Key, id, origin: None }
@@ -43,6 +44,7 @@ impl PartSchemaId {
     }
 
     /// Returns this id as a record with this value of its [`origin_header`] names it.
+    #[inline]
     #[must_use]
     pub fn with_origin(self, topic: Option<&[u8]>) -> PartSchemaId {
         let topic = topic.filter(|topic| (1..=TOPIC_BYTES_MAX).contains(&topic.len()));

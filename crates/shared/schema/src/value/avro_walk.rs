@@ -113,7 +113,7 @@ impl<'a> Walk<'a> {
             let part = Part { id: self.schema.root(), of, bytes: 0..self.size };
             self.cursor.fixed(self.size).and_then(|bytes| visitor.value(part, Content::Bytes(bytes)))
         } else {
-            self.part(self.schema.root(), visitor)
+            self.any_part(self.schema.root(), visitor)
         };
         value.ok_or_else(|| Unreadable { limit: self.limit.take(), at: self.position() })
     }
@@ -124,11 +124,26 @@ impl<'a> Walk<'a> {
         self.size - self.cursor.remaining()
     }
 
+    /// Integers and strings are most parts. Each gets a copy of the code without the other kinds, which needs no call.
+    #[inline(always)]
     fn part<V: Visitor>(&mut self, id: TypeId, visitor: V) -> Option<V::Value> {
+        match self.schema[id].kind {
+            Kind::Int | Kind::Long => self.part_of_kind(id, &Kind::Long, visitor),
+            Kind::String => self.part_of_kind(id, &Kind::String, visitor),
+            _ => self.any_part(id, visitor),
+        }
+    }
+
+    fn any_part<V: Visitor>(&mut self, id: TypeId, visitor: V) -> Option<V::Value> {
+        self.part_of_kind(id, &self.schema[id].kind, visitor)
+    }
+
+    #[inline(always)]
+    fn part_of_kind<V: Visitor>(&mut self, id: TypeId, kind: &'a Kind, visitor: V) -> Option<V::Value> {
         let of = &self.schema[id];
         let start = self.position();
         self.budget.descend().map_err(|limit| self.limit = Some(limit)).ok()?;
-        let content = self.content(&of.kind, visitor)?;
+        let content = self.content(kind, visitor)?;
         self.budget.leave();
         let text = match &content {
             Content::Bytes(bytes) => bytes.len(),
@@ -139,7 +154,7 @@ impl<'a> Walk<'a> {
         visitor.value(Part { id, of, bytes: start..self.position() }, content)
     }
 
-    #[inline]
+    #[inline(always)]
     fn content<V: Visitor>(&mut self, kind: &'a Kind, visitor: V) -> Option<Content<'a, V::Value>> {
         Some(match kind {
             Kind::Null => Content::Null,
@@ -153,18 +168,18 @@ impl<'a> Walk<'a> {
             Kind::Enum { symbols, .. } => Content::String(symbols.get(self.cursor.count()?)?.into()),
             Kind::Record { fields, .. } => Content::Record(fields, self.record(fields, visitor)?),
             Kind::Array(items) => Content::Array(
-                self.blocks(|walk, at, has_size| walk.part(*items, visitor.inner(Step::Item { at, has_size })?))?,
+                self.blocks(|walk, at, has_size| walk.any_part(*items, visitor.inner(Step::Item { at, has_size })?))?,
             ),
             Kind::Map(values) => Content::Map(self.blocks(|walk, _, has_size| {
                 let key = walk.cursor.string()?;
                 walk.spend(size_of::<String>() + key.len())?;
-                let value = walk.part(*values, visitor.inner(Step::Entry { key: &key, has_size })?)?;
+                let value = walk.any_part(*values, visitor.inner(Step::Entry { key: &key, has_size })?)?;
                 Some((key, value))
             })?),
             Kind::Union(branches) => {
                 let at = self.cursor.count()?;
                 let branch = *branches.get(at)?;
-                let value = self.part(branch, visitor.inner(Step::Branch { at, branches })?)?;
+                let value = self.any_part(branch, visitor.inner(Step::Branch { at, branches })?)?;
                 Content::Branch { at, of: &self.schema[branch], value }
             }
         })
@@ -191,7 +206,7 @@ impl<'a> Walk<'a> {
             Kind::Null => Some(()),
             Kind::Int | Kind::Long => self.cursor.long().map(drop),
             Kind::Bytes | Kind::String => self.cursor.bytes().map(drop),
-            _ => self.part(id, Unused).map(drop),
+            _ => self.any_part(id, Unused).map(drop),
         }
     }
 

@@ -18,6 +18,7 @@ pub struct Context {
 }
 
 impl Context {
+    #[inline]
     fn new(cx: &Cx) -> Context {
         let (stream_time, wall_clock) = (cx.stream_time.get(), cx.wall_clock.get());
         Context {
@@ -95,6 +96,7 @@ impl<K, V> Deref for Forward<K, V> {
 }
 
 impl<K, V> Forward<K, V> {
+    #[inline]
     pub(super) fn new(cx: &Cx, at: At<'_>) -> Forward<K, V> {
         let (timestamp, headers) = (at.timestamp, at.headers.clone());
         Forward { first: None, others: Vec::new(), timestamp, headers, context: Context::new(cx) }

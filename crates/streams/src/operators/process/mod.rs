@@ -28,6 +28,7 @@ pub(super) struct Hand<'a> {
 }
 
 impl<'a> Hand<'a> {
+    #[inline]
     fn new(cx: &'a Cx, at: At<'a>) -> Hand<'a> {
         Hand { cx, at, fault: RefCell::default(), source: cx.source() }
     }

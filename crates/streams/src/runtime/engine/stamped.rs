@@ -144,6 +144,8 @@ impl StampedTask<'_> {
         }
     }
 
+    /// This and the next two functions are inlined, because each would otherwise copy the record once more.
+    #[inline(always)]
     fn read(&mut self, index: usize) -> Result<Option<StampedRow>, Fault> {
         let (input, wall_clock) = (&mut self.inputs[index], self.task.cx.wall_clock.get());
         let Some(arrived) = input.waiting.pop_front() else { return Ok(None) };
@@ -159,6 +161,7 @@ impl StampedTask<'_> {
         Ok(self.timeline.read(index, (arrived, time), self.stamps, wall_clock))
     }
 
+    #[inline(always)]
     fn process(&mut self, row: StampedRow) -> Result<(), Fault> {
         // A task that has just begun to order its rows takes those before its origin at once. Older ones can still follow them.
         if self.timeline.is_ordered() && row.order > self.stamps.origin.get().0 {
@@ -174,6 +177,7 @@ impl StampedTask<'_> {
         Ok(())
     }
 
+    #[inline(always)]
     fn pass_on(&self, row: StampedRow) -> Result<(), Fault> {
         let (input, record) = (&self.inputs[row.input], row.record);
         let usual = || input.extractor.extract(record.timestamp, input.time, self.task.cx.wall_clock.get());

@@ -156,6 +156,7 @@ impl InputClock {
 
     /// Returns the order of the next record, and whether it is foreign. Returns None for a foreign row that was processed before a
     /// restart.
+    #[inline(always)]
     pub(super) fn stamp(
         &mut self,
         arrived: &ArrivedRecord,

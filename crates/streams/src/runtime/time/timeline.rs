@@ -77,6 +77,7 @@ impl TaskTimeline {
     }
 
     /// An input that is ahead of the slowest is not read, so its records stay with the broker instead of waiting here.
+    #[inline(always)]
     pub(in crate::runtime) fn next(&mut self, has_records: impl Fn(usize) -> bool) -> InputStep {
         if !self.is_ordered && self.inputs.len() == 1 {
             return if has_records(0) { InputStep::Read(0) } else { InputStep::Wait };
@@ -91,6 +92,7 @@ impl TaskTimeline {
     }
 
     /// Takes the next record of an input. Returns it if it has its turn at once.
+    #[inline(always)]
     pub(in crate::runtime) fn read(
         &mut self,
         index: usize,
@@ -137,6 +139,7 @@ impl TaskTimeline {
         self.move_origin(RowOrder::before(watermark), stamps);
     }
 
+    #[inline]
     fn move_origin(&self, order: RowOrder, stamps: &TaskStamps) {
         if order > stamps.origin.get().0 || !self.has_state && !self.is_ordered {
             stamps.origin.set((order, 0));
@@ -144,6 +147,7 @@ impl TaskTimeline {
     }
 
     /// Makes a row the one at hand. Returns how many further rows of its input have got a later time than their own.
+    #[inline(always)]
     pub(in crate::runtime) fn begin(&mut self, row: &StampedRow, stamps: &TaskStamps) -> u64 {
         if row.is_foreign {
             self.inputs[row.input].note_foreign_done(row.record.offset, row.order);

@@ -452,7 +452,10 @@ fn arrived(batch: &Batch, stamp_header: Option<&'static str>) -> impl Iterator<I
             stamp = header.value.filter(|_| is_stamp).and_then(StampHeader::read).or(stamp);
             !is_stamp
         };
-        let headers = record.headers.iter().filter(is_own).map(header).collect();
+        let headers = match record.headers.is_empty() {
+            true => Default::default(),
+            false => record.headers.iter().filter(is_own).map(header).collect(),
+        };
         let record = RawRecord {
             topic: topic.clone(),
             partition: record.partition,

@@ -200,6 +200,7 @@ pub(super) fn scrubbed(name: &str) -> String {
 }
 
 /// Returns a number as the value of an integer schema, if it is in its range.
+#[inline]
 pub(super) fn integer(schema: &Schema, number: i64) -> Option<Value> {
     Some(match (schema.logical(), &schema.kind) {
         (Some(Logical::Date), _) => Value::Date(number.try_into().ok()?),

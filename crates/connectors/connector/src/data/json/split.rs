@@ -18,6 +18,15 @@ pub struct MemberLayout {
     closing: Box<str>,
 }
 
+/// The text of a value.
+#[derive(Clone, Copy)]
+pub struct ScannedValue<'a> {
+    /// All of it, with the quotes of a string.
+    pub text: &'a str,
+    /// Whether it is a string without escapes, a number without an exponent, `true`, `false` or `null`.
+    pub is_plain: bool,
+}
+
 /// Returns the items, or None if the text is no array.
 pub fn items(text: &str) -> Option<Vec<&str>> {
     let mut items = Vec::new();
@@ -54,15 +63,37 @@ impl MemberLayout {
     }
 
     /// Passes each value with its position to `take`. Returns None if the text has another layout, or if `take` does so.
-    #[inline]
-    pub fn each_value<'a>(&self, text: &'a str, mut take: impl FnMut(usize, &'a str) -> Option<()>) -> Option<()> {
-        let mut scanner = PartScanner { text: text.strip_suffix(&*self.closing)?, at: 0 };
+    #[inline(always)]
+    pub fn each_value<'a>(
+        &self,
+        text: &'a str,
+        mut take: impl FnMut(usize, ScannedValue<'a>) -> Option<()>,
+    ) -> Option<()> {
+        let end = text.len().checked_sub(self.closing.len())?;
+        let mut scanner = PartScanner { text: text.get(..end)?, at: 0 };
         for (position, opening) in self.openings.iter().enumerate() {
-            scanner.rest().strip_prefix(opening.as_bytes())?.first().filter(|first| !first.is_ascii_whitespace())?;
+            let (own, behind) = scanner.rest().split_at_checked(opening.len())?;
+            if !is_equal(own, opening.as_bytes()) || behind.first()?.is_ascii_whitespace() {
+                return None;
+            }
             scanner.at += opening.len();
-            take(position, scanner.value()?)?;
+            take(position, scanner.scanned()?)?;
         }
-        scanner.rest().is_empty().then_some(())
+        (scanner.rest().is_empty() && is_equal(&text.as_bytes()[end..], self.closing.as_bytes())).then_some(())
+    }
+}
+
+/// Compares bytes of one length. For the few bytes of a name, a call of `memcmp` takes longer than the comparison.
+#[inline(always)]
+fn is_equal(left: &[u8], right: &[u8]) -> bool {
+    fn has_equal_ends<const BYTES: usize>(left: &[u8], right: &[u8]) -> bool {
+        left.first_chunk::<BYTES>() == right.first_chunk() && left.last_chunk::<BYTES>() == right.last_chunk()
+    }
+    match right.len() {
+        1 => left.first() == right.first(),
+        4..=8 => has_equal_ends::<4>(left, right),
+        9..=16 => has_equal_ends::<8>(left, right),
+        _ => left == right,
     }
 }
 
@@ -102,8 +133,14 @@ impl<'a> PartScanner<'a> {
 
     #[inline]
     fn value(&mut self) -> Option<&'a str> {
+        self.scanned().map(|value| value.text)
+    }
+
+    #[inline(always)]
+    fn scanned(&mut self) -> Option<ScannedValue<'a>> {
         let rest = self.rest();
-        self.take(plain_string_length(rest).or_else(|| plain_word_length(rest)).or_else(|| any_length(rest))?)
+        let plain = if rest.first() == Some(&b'"') { plain_string_length(rest) } else { plain_word_length(rest) };
+        Some(ScannedValue { text: self.take(plain.or_else(|| any_length(rest))?)?, is_plain: plain.is_some() })
     }
 
     #[inline]
@@ -139,7 +176,7 @@ fn plain_string_length(bytes: &[u8]) -> Option<usize> {
 fn plain_word_length(bytes: &[u8]) -> Option<usize> {
     #[inline]
     fn behind_digits(bytes: &[u8]) -> Option<&[u8]> {
-        let count = bytes.iter().take_while(|byte| byte.is_ascii_digit()).count();
+        let count = digit_count(bytes);
         (count > 0).then(|| &bytes[count..])
     }
     let rest = match bytes {
@@ -153,6 +190,23 @@ fn plain_word_length(bytes: &[u8]) -> Option<usize> {
         }
     };
     matches!(rest, [] | [b',' | b' ', ..]).then_some(bytes.len() - rest.len())
+}
+
+/// Returns the number of digits at the start of some bytes. A loop over single bytes would mispredict the end of each number.
+#[inline]
+fn digit_count(bytes: &[u8]) -> usize {
+    const ONES: u64 = u64::MAX / 255;
+    let mut rest = bytes;
+    while let Some((chunk, behind)) = rest.split_first_chunk() {
+        // The digits become 0 to 9, and every other byte has or gets its high bit. Only later bytes can get one by mistake.
+        let word = u64::from_le_bytes(*chunk) ^ (ONES * u64::from(b'0'));
+        let others = (word | word.wrapping_add(ONES * (0x80 - 10))) & (ONES << 7);
+        if others != 0 {
+            return bytes.len() - rest.len() + others.trailing_zeros() as usize / 8;
+        }
+        rest = behind;
+    }
+    bytes.len() - rest.len() + rest.iter().take_while(|byte| byte.is_ascii_digit()).count()
 }
 
 /// Returns the length of the value at the start of some bytes.
@@ -185,7 +239,7 @@ mod tests {
             let mut values = Vec::new();
             if layout
                 .each_value(&object, |_, value| {
-                    values.push(value);
+                    values.push(value.text);
                     Some(())
                 })
                 .is_some()
@@ -195,6 +249,14 @@ mod tests {
             }
         }
         assert!(fitting > 20, "{fitting}");
+    }
+
+    #[test]
+    fn digits_end_at_any_other_byte_in_any_position() {
+        for (other, count) in (0..=255).flat_map(|byte| (0..20).map(move |count| (byte, count))) {
+            let bytes = [&b"9081726354".repeat(2)[..count], &[other], b"x123456789"].concat();
+            assert_eq!(digit_count(&bytes), count + usize::from(u8::is_ascii_digit(&other)), "{bytes:?}");
+        }
     }
 
     #[test]

@@ -76,7 +76,7 @@ impl RowExecutor<'_> {
         let mut history = TableHistory::default();
         let mut checked = CheckedSchemas::default();
         let mut stamps = BTreeMap::new();
-        self.each_fetched(scan, &mut |record| {
+        self.each_fetched(scan, |record| {
             let stamp: &mut i64 = stamps.entry(record.partition).or_default();
             *stamp = record.timestamp.max(*stamp);
             let change = reader.read(record, *stamp, &mut history);

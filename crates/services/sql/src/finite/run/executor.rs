@@ -246,10 +246,15 @@ impl RowExecutor<'_> {
     fn project(&self, input: &RowOperator, outputs: &[OutputColumn], take: RowTaker<'_>) -> Flow {
         let named = |name: &str, why| if name.is_empty() { why } else { bad(format!("the column {name}: {why}")) };
         let uses = last_uses(outputs.iter().map(|output| &output.value));
+        let is_at_its_position = |(at, (_, moved)): (usize, &LastUse<'_>)| *moved == Some(at);
+        let keeps_columns = uses.iter().enumerate().all(is_at_its_position);
         self.run(input, &mut |mut row| {
-            let mut values = Vec::with_capacity(outputs.len());
-            for (output, own) in outputs.iter().zip(&uses) {
-                values.push(self.take_value(own, &mut row).map_err(|why| named(&output.name, why))?);
+            if keeps_columns && row.len() == uses.len() {
+                return take(row);
+            }
+            let mut values: Vec<Value> = uses.iter().map(|_| Value::Null).collect();
+            for ((output, own), value) in outputs.iter().zip(&uses).zip(&mut values) {
+                self.take_value(own, &mut row, value).map_err(|why| named(&output.name, why))?;
             }
             take(values)
         })
@@ -257,18 +262,18 @@ impl RowExecutor<'_> {
 
     /// Replaces the content of `values`.
     pub(super) fn take_values(&self, uses: &[LastUse<'_>], row: &mut [Value], values: &mut Vec<Value>) -> Computed<()> {
-        values.clear();
-        for own in uses {
-            values.push(self.take_value(own, row)?);
-        }
-        Ok(())
+        values.resize(uses.len(), Value::Null);
+        uses.iter().zip(values).try_for_each(|(own, value)| self.take_value(own, row, value))
     }
 
-    fn take_value(&self, (expression, moved): &LastUse<'_>, row: &mut [Value]) -> Computed<Value> {
+    /// No later expression reads a column that is moved, so the former content of `target` may take its place.
+    #[inline]
+    fn take_value(&self, (expression, moved): &LastUse<'_>, row: &mut [Value], target: &mut Value) -> Computed<()> {
         match moved.and_then(|at| row.get_mut(at)) {
-            Some(value) => Ok(std::mem::take(value)),
-            None => self.value(expression, row),
+            Some(value) => std::mem::swap(value, target),
+            None => *target = self.value(expression, row)?,
         }
+        Ok(())
     }
 
     pub(super) fn value(&self, expression: &Expression, row: &[Value]) -> Computed<Value> {

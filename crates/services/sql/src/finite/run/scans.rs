@@ -4,7 +4,7 @@ use super::executor::{EarlyEnd, Flow, ReadEvent, RowExecutor, RowTaker};
 use crate::bare::{BareQuery, CheckedSchemas, FetchedRecord, ResultColumn, ResultSink};
 use crate::expression::may_meet;
 use crate::finite::operators::{RecordBounds, TopicScan};
-use crate::plan::{PlannedSource, QueryPlan};
+use crate::plan::{PlannedSource, QueryPlan, SourceField};
 use crate::syntax::tree::Select;
 use crate::topology::{SourceRow, SqlRow};
 use crate::types::{RowKey, row_bytes};
@@ -29,7 +29,7 @@ impl RowExecutor<'_> {
         } else if scan.is_of_table() {
             return self.scan_table(scan, take);
         }
-        self.each_record(scan, &mut |SourceRow { row, .. }| match row {
+        self.each_record(scan, |SourceRow { row, .. }| match row {
             SqlRow::Values(row) => take(row),
             SqlRow::Null | SqlRow::Failed(_) => {
                 self.left_out.borrow_mut().tombstones += 1;
@@ -44,7 +44,7 @@ impl RowExecutor<'_> {
         let mut bytes = 0;
         let bytes_max = SORTED_BYTES_MAX.min(self.budget.bytes_max() / 8);
         let mut held = self.memory();
-        self.each_record(scan, &mut |SourceRow { key, row, .. }| {
+        self.each_record(scan, |SourceRow { key, row, .. }| {
             let SqlRow::Values(row) = row else { return Ok(()) };
             if bytes > bytes_max {
                 held.remove(bytes);
@@ -68,7 +68,7 @@ impl RowExecutor<'_> {
     fn scan_table(&self, scan: &TopicScan, take: RowTaker<'_>) -> Flow {
         let mut table = BTreeMap::new();
         let mut held = self.memory();
-        self.each_record(scan, &mut |SourceRow { key, row, .. }| {
+        self.each_record(scan, |SourceRow { key, row, .. }| {
             let SqlRow::Values(key) = key else {
                 self.left_out.borrow_mut().keyless += 1;
                 return Ok(());
@@ -89,12 +89,16 @@ impl RowExecutor<'_> {
         })
     }
 
-    fn each_record(&self, scan: &TopicScan, take: &mut dyn FnMut(SourceRow) -> Flow) -> Flow {
+    fn each_record(&self, scan: &TopicScan, mut take: impl FnMut(SourceRow) -> Flow) -> Flow {
         let mut reader = self.surroundings.reader(&scan.source);
         let mut checked = CheckedSchemas::default();
-        self.each_fetched(scan, &mut |record| {
+        let shows_key =
+            scan.source.fields.iter().any(|field| matches!(field, SourceField::KeyText | SourceField::Key(_)));
+        self.each_fetched(scan, |record| {
             let read = reader.read(record);
-            self.left_out.borrow_mut().doubts.check_key(&scan.source, record);
+            if shows_key {
+                self.left_out.borrow_mut().doubts.check_key(&scan.source, record);
+            }
             if !reader.was_usual() {
                 self.check_value(&scan.source, record, &mut checked)?;
             }
@@ -103,10 +107,10 @@ impl RowExecutor<'_> {
     }
 
     /// Names or skips a record for which `take` fails.
-    pub(super) fn each_fetched(&self, scan: &TopicScan, take: &mut dyn FnMut(FetchedRecord<'_>) -> Flow) -> Flow {
+    pub(super) fn each_fetched(&self, scan: &TopicScan, mut take: impl FnMut(FetchedRecord<'_>) -> Flow) -> Flow {
         let row_bytes_max = scan.source.row_estimate();
         let mut take_event = |event: ReadEvent<'_>| {
-            self.handle(event, &mut |record| {
+            self.handle(event, |record| {
                 let FetchedRecord { topic, partition, offset, value, .. } = record;
                 self.budget.admit(row_bytes_max(*value))?;
                 self.settle_of(take(record), || format!("the record at offset {offset} of {topic}-{partition}"))
@@ -131,7 +135,8 @@ impl RowExecutor<'_> {
         wider.map_or(Ok(()), |wider| Err(EarlyEnd::Widened(wider.into())))
     }
 
-    fn handle(&self, event: ReadEvent<'_>, take: &mut dyn FnMut(FetchedRecord<'_>) -> Flow) -> Flow {
+    #[inline]
+    fn handle(&self, event: ReadEvent<'_>, mut take: impl FnMut(FetchedRecord<'_>) -> Flow) -> Flow {
         match event {
             ReadEvent::Record(record) => take(record),
             ReadEvent::Fetching(share) => {
@@ -154,7 +159,7 @@ impl RowExecutor<'_> {
             let topics: Vec<&str> = sources.iter().map(|source| source.relation.topic.as_str()).collect();
             let times = query.times.clone();
             let mut take_event = |event: ReadEvent<'_>| {
-                self.handle(event, &mut |record| {
+                self.handle(event, |record| {
                     for (at, source) in
                         plan.sources.iter().enumerate().filter(|(_, it)| it.relation.topic == record.topic)
                     {

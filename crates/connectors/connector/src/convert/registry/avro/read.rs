@@ -52,7 +52,7 @@ impl Visitor for Typed<'_> {
         if is_union { self.schema.fields().len() * size_of::<Value>() } else { 0 }
     }
 
-    #[inline]
+    #[inline(always)]
     fn value(self, part: Part<'_>, content: Content<'_, Value>) -> Option<Value> {
         Some(match content {
             _ if self.is_recursive() => as_json(content)?,
