@@ -19,12 +19,18 @@ pub const TIME_SLICE: Duration = Duration::from_millis(1);
 pub struct WorkAccount {
     worked_ns: AtomicU64,
     stays_live: AtomicBool,
+    has_backlog: AtomicBool,
 }
 
 impl WorkAccount {
     /// Keeps the task off the threads for heavy work from now on, because other clients wait for it.
     pub fn keep_live(&self) {
         self.stays_live.store(true, Ordering::Relaxed);
+    }
+
+    /// Notes at the end of a turn whether the client has sent requests that the task could not begin yet.
+    pub fn set_backlog(&self, has_backlog: bool) {
+        self.has_backlog.store(has_backlog, Ordering::Relaxed);
     }
 
     /// Returns the time of the turns that have ended since the last call.
@@ -34,6 +40,10 @@ impl WorkAccount {
 
     pub(crate) fn add_worked(&self, time: Duration) {
         self.worked_ns.fetch_add(time.as_nanos() as u64, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.has_backlog.load(Ordering::Relaxed)
     }
 
     pub(crate) fn stays_live(&self) -> bool {

@@ -125,7 +125,7 @@ impl Crew {
         for _ in 0..TURNS_MAX {
             let Some(member) = self.next(runner) else { return Poll::Pending };
             self.turns.taken.fetch_add(1, Ordering::SeqCst);
-            let now = member.turn(Some(self));
+            let now = member.turn(self);
             if now.duration_since(since) > ALONE && self.has_ready() {
                 if !self.call_another(self.backlog_runners) {
                     // No thread may be left to look at the sockets. The runtime does that before it resumes a task that yields.

@@ -30,6 +30,7 @@ use bytes::{Bytes, BytesMut};
 use flight::{Flight, State};
 use intake::Accounts;
 use ottla_host::net::Stream;
+use ottla_host::tasks::WorkAccount;
 use ottla_host::{BoxFuture, Monotonic};
 use slice::TimeSlice;
 use stall::StallWatch;
@@ -67,6 +68,7 @@ pub(crate) struct Connection {
     watches: Watches,
     next_slot: usize,
     accounts: Accounts,
+    work: Arc<WorkAccount>,
     /// Memory of the responses that the last write has left in the outbox.
     unsent_bytes: usize,
     stall: StallWatch,
@@ -104,6 +106,7 @@ impl Connection {
         stream: Box<dyn Stream>,
         peer: Arc<ClientSession>,
         received: BytesMut,
+        work: Arc<WorkAccount>,
     ) -> Connection {
         let mut stop = Box::pin(server.stop.clone().notified_owned());
         stop.as_mut().enable();
@@ -117,6 +120,7 @@ impl Connection {
             flights: VecDeque::new(),
             next_slot: 0,
             accounts: Accounts::new(&server.limits),
+            work,
             unsent_bytes: 0,
             stall: StallWatch::default(),
             slice: TimeSlice::default(),
@@ -245,6 +249,7 @@ impl Connection {
         let begin = self.peer.cx.access.quotas.exist().then(|| self.server.host.clock.monotonic());
         let turn = self.turn(task);
         self.pay();
+        self.note_backlog();
         if let Some(begin) = begin {
             self.peer.pause.has_worked(self.server.host.clock.monotonic().since(begin));
         }

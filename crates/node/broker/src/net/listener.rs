@@ -167,7 +167,7 @@ impl Arrival {
         let Some(sasl) = &self.endpoint.demand.sasl else {
             let peer = Arc::new(self.session(certified));
             peer.audit_login();
-            return Ok(Connection::new(self.server, stream, peer, BytesMut::new()));
+            return Ok(Connection::new(self.server, stream, peer, BytesMut::new(), self.account));
         };
         let login = Arc::new(Login::new(sasl.clone()));
         let session = Arc::new(self.session(Identity::ANONYMOUS).by_login(login.clone()));
@@ -178,7 +178,7 @@ impl Arrival {
         let peer = Arc::new(self.session(identity).by_login(login));
         peer.audit_login();
         peer.presence.set_software(before_login.software());
-        Ok(Connection::new(self.server, stream, peer, received))
+        Ok(Connection::new(self.server, stream, peer, received, self.account))
     }
 
     /// Performs the TLS handshake if the listener requires it. Returns the identity from the client's certificate.

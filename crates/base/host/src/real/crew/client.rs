@@ -1,4 +1,6 @@
 //! Decides when the turns of a client's task are heavy: the task announces costly work, or its turns have proved costly.
+//!
+//! A flood of tiny requests has cheap turns, but no end. So the turns of a task with a backlog of requests count as one long turn.
 
 use super::HeavyQueue;
 use crate::tasks::{TIME_SLICE, WorkAccount};
@@ -103,7 +105,8 @@ impl ClientTurn<'_> {
             TurnState::Pinned => 0,
             TurnState::Live | TurnState::Heavy => {
                 let used = self.processor_time.map(|before| thread_time().saturating_sub(before));
-                debt_after(debt_ns.load(Relaxed), took, used)
+                let allowance_ns = if account.has_backlog() { 0 } else { ALLOWANCE_NS };
+                debt_after(debt_ns.load(Relaxed), took, used, allowance_ns)
             }
         };
         debt_ns.store(debt, Relaxed);
@@ -112,9 +115,9 @@ impl ClientTurn<'_> {
 
 /// A turn may have taken long only because the kernel preempted it. So without its processor time `used`, a turn causes
 /// just enough debt to have the next turns measured.
-fn debt_after(debt_ns: u64, took: Duration, used: Option<Duration>) -> u64 {
-    let cost_ns = used.map_or((took.as_nanos() as u64).min(HEAVY_DEBT_NS), |used| used.as_nanos() as u64);
-    (debt_ns + cost_ns).saturating_sub(ALLOWANCE_NS).min(DEBT_NS_MAX)
+fn debt_after(debt_ns: u64, took: Duration, used: Option<Duration>, allowance_ns: u64) -> u64 {
+    let debt_max_ns = if used.is_some() { DEBT_NS_MAX } else { HEAVY_DEBT_NS - ALLOWANCE_NS };
+    (debt_ns + used.unwrap_or(took).as_nanos() as u64).saturating_sub(allowance_ns).min(debt_max_ns)
 }
 
 fn thread_time() -> Duration {
@@ -123,12 +126,12 @@ fn thread_time() -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, HEAVY_DEBT_NS, debt_after};
+    use super::{ALLOWANCE_NS, Duration, HEAVY_DEBT_NS, debt_after};
 
     /// Returns whether a task is heavy after turns that each took a second, and used these microseconds.
     fn is_heavy_after(used_micros: &[u64]) -> bool {
         let turn = |debt: u64, used: &u64| {
-            debt_after(debt, Duration::from_secs(1), (debt > 0).then(|| Duration::from_micros(*used)))
+            debt_after(debt, Duration::from_secs(1), (debt > 0).then(|| Duration::from_micros(*used)), ALLOWANCE_NS)
         };
         used_micros.iter().fold(0, turn) >= HEAVY_DEBT_NS
     }
@@ -138,5 +141,18 @@ mod tests {
         assert!((1..50).all(|turns| !is_heavy_after(&vec![50; turns])));
         assert!(is_heavy_after(&[9_000, 50, 50, 50, 9_000, 50, 50, 50]));
         assert!(!is_heavy_after(&[[900_000; 9], [50; 9]].concat()));
+    }
+
+    #[test]
+    fn cheap_turns_make_a_task_heavy_only_while_its_backlog_lasts() {
+        let cheap = Duration::from_micros(100);
+        let after = |debt: u64, turns: usize, allowance_ns: u64| {
+            (0..turns).fold(debt, |debt, _| debt_after(debt, cheap, (debt > 0).then_some(cheap), allowance_ns))
+        };
+        assert_eq!(after(0, 1_000, ALLOWANCE_NS), 0);
+        assert!(after(0, 10, 0) < HEAVY_DEBT_NS);
+        let flooded = after(0, 1_000, 0);
+        assert!(flooded >= HEAVY_DEBT_NS);
+        assert_eq!(after(flooded, 20, ALLOWANCE_NS), 0);
     }
 }

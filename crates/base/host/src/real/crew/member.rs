@@ -126,28 +126,36 @@ impl Member {
     }
 
     /// A poll of its own task, which ends with the member.
-    fn alone(self: &Arc<Self>, context: &Context<'_>) -> Poll<()> {
+    fn alone(self: &Arc<Self>, context: &mut Context<'_>) -> Poll<()> {
         self.own.get_or_init(|| context.waker().clone());
         if self.state.load(Ordering::SeqCst) == READY_ALONE {
             // Its sockets and timers find their shard by the runtime's context.
             let _inside = self.crews.of(self.number).runtime.enter();
-            self.turn(None);
+            let (_, again) = self.timed_turn(&self.crews.main);
+            if again == Some(READY_ALONE) {
+                // The runtime looks at the sockets before it resumes a task that yields, but rarely for one that wakes itself.
+                return pin!(tokio::task::yield_now()).poll(context);
+            }
             self.crews.on_workers.fetch_sub(1, Ordering::Relaxed);
+            again.into_iter().for_each(|ready| self.ask(ready, None));
         }
         if self.has_ended.load(Ordering::SeqCst) { Poll::Ready(()) } else { Poll::Pending }
     }
 
-    /// Has a turn, from a runner of this crew or from its own task, and returns when it ended.
-    pub(super) fn turn(self: &Arc<Self>, runner_of: Option<&Crew>) -> Instant {
-        let turns = &runner_of.unwrap_or(&self.crews.main).turns;
-        turns.begin();
+    /// Has a turn from a runner of this crew, and returns when it ended.
+    pub(super) fn turn(self: &Arc<Self>, crew: &Crew) -> Instant {
+        let (ended, again) = self.timed_turn(crew);
+        again.into_iter().for_each(|ready| self.ask(ready, Some(crew)));
+        ended
+    }
+
+    /// Has a live turn that the watch sees as one of `crew`. Returns when it ended, and the result of [`Member::end_turn`].
+    fn timed_turn(self: &Arc<Self>, crew: &Crew) -> (Instant, Option<u8>) {
+        crew.turns.begin();
         self.crews.watch.wake();
         let (took, ended) = self.run(self.client.as_ref().map(ClientWork::begin_live_turn));
-        turns.end(took);
-        if let Some(ready) = self.end_turn() {
-            self.ask(ready, runner_of);
-        }
-        ended
+        crew.turns.end(took);
+        (ended, self.end_turn())
     }
 
     /// Has a heavy turn that starts at this virtual time. Returns the member if the caller must queue it for another one.

@@ -97,6 +97,40 @@ fn a_long_turn_holds_up_neither_members_nor_sockets() {
     assert_eq!(ended(&heard), "freed");
 }
 
+#[test]
+fn a_member_with_endless_long_turns_lets_the_only_worker_see_its_sockets() {
+    /// The runtime polls its sockets by itself only after 61 turns.
+    const TURNS_MAX: usize = 20;
+    let runtime = Runtime::start(1).unwrap();
+    let host = runtime.host();
+    let mut listener = host.net.listen("127.0.0.1:0".parse().unwrap(), 16).unwrap();
+    let address = listener.local_addr().unwrap();
+    let (turns, connected_at) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
+    let (own_turns, own_connected_at) = (Arc::clone(&turns), Arc::clone(&connected_at));
+    // It connects within its own turn, so no other thread decides when the socket is ready.
+    let endless = poll_fn(move |context| {
+        let turn = own_turns.fetch_add(1, Ordering::SeqCst);
+        if turn.is_multiple_of(100) && turn > 0 {
+            own_connected_at.store(turn, Ordering::SeqCst);
+            drop(std::net::TcpStream::connect(address).unwrap());
+        }
+        std::thread::sleep(Duration::from_millis(1));
+        context.waker().wake_by_ref();
+        Poll::<()>::Pending
+    });
+    let (said, heard) = channel();
+    let accept = async move {
+        while poll_fn(|context| listener.poll_accept(context)).await.is_ok() {
+            _ = said.send(turns.load(Ordering::SeqCst) - connected_at.load(Ordering::SeqCst));
+        }
+    };
+    host.tasks.spawn_brief("accepts", Box::pin(accept));
+    let endless = host.tasks.spawn_brief("endless", Box::pin(endless));
+    let waits: Vec<usize> = (0..3).map(|_| heard.recv_timeout(PATIENCE).unwrap()).collect();
+    endless.abort();
+    assert!(waits.iter().all(|turns| *turns < TURNS_MAX), "{waits:?}");
+}
+
 /// Says that it was dropped.
 struct Dropped(Sender<&'static str>);
 

@@ -2,6 +2,7 @@
 
 use super::Connection;
 use crate::api::table;
+use crate::net::inbox::Front;
 use ottla_host::Monotonic;
 use ottla_host::tasks::TIME_SLICE;
 use std::task::Context;
@@ -32,6 +33,11 @@ impl TimeSlice {
 }
 
 impl Connection {
+    /// Lets the host know whether a whole request waits in the inbox. A connection with a lasting backlog leaves the workers.
+    pub(super) fn note_backlog(&self) {
+        self.work.set_backlog(matches!(self.inbox.front(usize::MAX), Ok(Front::Whole { .. })));
+    }
+
     /// Returns whether a request may begin in this poll. Otherwise the request stays first in the inbox, and `task` is woken.
     pub(super) fn has_time_for(&mut self, key: i16, length: usize, task: &mut Context<'_>) -> bool {
         let host = &self.server.host;
