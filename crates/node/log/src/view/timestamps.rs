@@ -4,13 +4,16 @@ use super::{ReadError, TimestampOffset, View};
 use crate::config::LogConfig;
 use crate::segment::Segment;
 use crate::segment::scan::is_unreadable;
-use crate::segment::scan::{LOOK, Scan, Stop};
+use crate::segment::scan::{Scan, Stop};
 use ottla_host::disk::read_exact_at;
-use ottla_host::{File, WallClock};
+use ottla_host::{File, WallClock, cold};
 use ottla_wire::batch::{StoredHeader, ValidBatch};
 use ottla_wire::ids::Offset;
 use std::io;
 use std::sync::Arc;
+
+/// Bytes that a search reads at a time. Its pages are often on the disk, and so few bytes rarely lie in two.
+const TIME_LOOK: usize = 512;
 
 impl View {
     /// Returns the first record at or after the log start whose timestamp is at least `timestamp`. The caller checks
@@ -71,10 +74,16 @@ impl View {
         let from_start = u32::try_from(start.0 - segment.base()).unwrap_or(0);
         let from = segment.floor(self.home(), |entry| entry.relative <= relative.max(from_start))?;
         let file = segment.log_file(self.home())?;
-        let mut scan = Scan::new(&*file, from, segment.size(), [0; LOOK]);
+        let end = segment.size();
+        let mut scan = Scan::new(&*file, from, end, [0; TIME_LOOK]);
         let mut bytes = Vec::new();
         while let Some((at, header)) = scan.next()? {
             if header.max_timestamp() < timestamp || header.last_offset() < start {
+                if at == from {
+                    // The index names the batch before the wanted one. A similar size lets one read bring header and records.
+                    let size = header.size() as u64;
+                    load(&*file, at + size, size.min(end - at - size))?;
+                }
                 continue;
             }
             bytes.resize(header.size(), 0);
@@ -96,6 +105,16 @@ impl View {
     }
 }
 
+/// Brings exactly these bytes into the page cache. The kernel would take a plain read behind a cached header for a sequential
+/// one, and load far more.
+fn load(file: &dyn File, at: u64, length: u64) -> io::Result<()> {
+    match (file.is_cached(at, length), cold::may_wait()) {
+        (true, _) => Ok(()),
+        (false, true) => file.read_ahead(at, length),
+        (false, false) => Err(cold::miss()),
+    }
+}
+
 /// Returns the first matching record of the batch at `at`, whose size is that of `bytes`.
 fn search_batch(
     file: &dyn File,
@@ -103,6 +122,7 @@ fn search_batch(
     bytes: &mut [u8],
     fits: &dyn Fn(Offset, i64) -> bool,
 ) -> io::Result<Option<TimestampOffset>> {
+    load(file, at, bytes.len() as u64)?;
     read_exact_at(file, bytes, at)?;
     let damaged = |error| io::Error::new(io::ErrorKind::InvalidData, error);
     let bytes = StoredHeader::read(bytes).and_then(|header| header.to_current(bytes)).map_err(damaged)?;
