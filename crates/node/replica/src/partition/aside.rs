@@ -22,9 +22,18 @@ impl Partition {
 
     /// Does work that waits for the device on the directory's thread, and waits for it.
     pub(super) async fn on_directory_thread<R: Send + 'static>(&self, work: impl FnOnce() -> R + Send + 'static) -> R {
+        self.on_thread_named(self.view.log_dir().lane(), work).await
+    }
+
+    /// Appends on a thread that does nothing else. On a saturated disk, the directory's own thread spends seconds in each fsync.
+    pub(super) async fn on_append_thread<R: Send + 'static>(&self, append: impl FnOnce() -> R + Send + 'static) -> R {
+        self.on_thread_named(&format!("{} appends", self.view.log_dir().lane()), append).await
+    }
+
+    async fn on_thread_named<R: Send + 'static>(&self, thread: &str, work: impl FnOnce() -> R + Send + 'static) -> R {
         let (done, result) = oneshot::channel();
         let work = move || drop(done.send(work()));
-        self.tasks.offload(self.view.log_dir().lane(), Box::new(work)).await;
+        self.tasks.offload(thread, Box::new(work)).await;
         result.await.expect("offloaded work has run when its future ends")
     }
 

@@ -73,9 +73,8 @@ impl Partition {
         if self.view.log_dir().appends().take_long(|| now) {
             // The thread of the caller has other leaders and requests to serve.
             let this = self.clone();
-            return self
-                .on_directory_thread(move || this.queue.on_thread(&this, |writer| this.append_writer(writer, &fetched)))
-                .await;
+            let append = move || this.queue.on_thread(&this, |writer| this.append_writer(writer, &fetched));
+            return Box::pin(self.on_append_thread(append)).await;
         }
         self.queue.when_free(self, |writer| self.append_writer(writer, &fetched)).await
     }

@@ -145,21 +145,18 @@ impl WriteQueue {
             return;
         }
         let this = partition.this.clone();
-        let tasks = partition.tasks.clone();
-        let thread = format!("{} appends", partition.view.log_dir().lane());
-        let write = move || {
-            if let Some(partition) = this.upgrade() {
-                partition.queue.handed_over.store(false, Ordering::SeqCst);
-                partition.queue.write_here(&partition);
-            }
-        };
-        let own = partition.this.clone();
         let task = async move {
+            let Some(partition) = this.upgrade() else { return };
             // All appends of the directory may need that thread, so it waits for no read.
-            if let Some(cold) = own.upgrade().filter(|own| own.has_cold_tail(own.clock.monotonic())) {
-                cold.load_tail().await;
+            if partition.has_cold_tail(partition.clock.monotonic()) {
+                partition.load_tail().await;
             }
-            tasks.offload(&thread, Box::new(write)).await;
+            let own = partition.clone();
+            let write = move || {
+                own.queue.handed_over.store(false, Ordering::SeqCst);
+                own.queue.write_here(&own);
+            };
+            partition.on_append_thread(write).await;
         };
         partition.tasks.spawn("append on a thread of the directory", Box::pin(task));
     }

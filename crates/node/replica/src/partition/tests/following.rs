@@ -18,8 +18,11 @@ use ottla_sim::Sim;
 use ottla_wire::batch::Producer;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId};
 use parking_lot::Mutex;
+use std::future::poll_fn;
 use std::path::Path;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 pub(super) const OTHER: BrokerId = BrokerId(2);
@@ -334,6 +337,31 @@ fn a_follower_promises_only_what_the_journal_has() {
         assert_eq!((follower.view().end(), follower.view().journalled_end()), (Offset(1), Offset(0)));
         let at = follower.promised().await.expect("the journal works");
         assert_eq!((at.end, follower.view().journalled_end()), (Offset(1), Offset(1)));
+    });
+}
+
+#[test]
+fn behind_a_long_append_a_follower_uses_the_thread_of_appends_and_not_that_of_fsyncs() {
+    Sim::run(7, async |sim: Sim| {
+        let asked = Arc::new(Asked::default());
+        let leader = replica(&sim.node("a").host(), ME, false, &asked).await;
+        let node = sim.node("b");
+        let host = node.host();
+        let follower = replica(&host, OTHER, false, &asked).await;
+        for partition in [&leader, &follower] {
+            partition.assign(&assignment(ME, 1, &[ME, OTHER])).await;
+        }
+        submit(&leader, 1).await;
+        let long_ago = host.clock.monotonic();
+        host.sleep(Duration::from_millis(10)).await;
+        let stall = Duration::from_secs(1);
+        node.disk().stall_lane("appends", stall);
+        let mut append = pin!(follower.append_fetched(answer(&leader, Offset(0))));
+        let task = poll_fn(|task| Poll::Ready(task.waker().clone())).await;
+        let begin = || append.as_mut().poll(&mut Context::from_waker(&task));
+        assert!(follower.view().log_dir().appends().note(|| long_ago, begin).is_pending());
+        append.await.expect("records of its leader");
+        assert_eq!((follower.view().end(), host.clock.monotonic().since(long_ago) > stall), (Offset(1), true));
     });
 }
 
