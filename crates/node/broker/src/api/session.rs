@@ -24,8 +24,8 @@ pub(crate) use pipeline::{Pipeline, REQUESTS_MAX, Stage};
 use redirects::Redirects;
 pub(crate) use sender::Sender;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 pub(crate) use writes::PendingWrites;
 
 /// Which kind of listener a connection came in by; each API names the kinds that serve it.
@@ -77,8 +77,8 @@ pub(crate) struct ClientSession {
     pub(crate) presence: Arc<Presence>,
     /// The monotonic time in nanoseconds before which produce requests do not wait for the end of a switch.
     pub(crate) unheld_until: AtomicU64,
-    /// The broker that sends its heartbeats by this connection.
-    reporter: OnceLock<BrokerId>,
+    /// The broker whose last heartbeat on this connection had a prompt response.
+    reporter: Mutex<Option<BrokerId>>,
     /// Whether the other end has fetched as a follower, with the right to do so.
     is_follower: AtomicBool,
     /// Whether a request of this connection was refused with a warning.
@@ -121,8 +121,8 @@ impl Drop for ClientSession {
         self.cx.shares.disconnect(self.connection);
         self.cx.partitions.clients.disconnect(self.connection);
         // The broker of this node has no connection that could end.
-        if let Some(broker) = self.reporter.get().filter(|broker| **broker != self.cx.config.node_id) {
-            self.cx.cluster.control.has_disconnected(*broker);
+        if let Some(broker) = self.reporter.get_mut().filter(|broker| *broker != self.cx.config.node_id) {
+            self.cx.cluster.control.has_disconnected(broker);
         }
     }
 }
@@ -156,7 +156,7 @@ impl ClientSession {
             loads: ColdLoads::new(),
             presence: Arc::default(),
             unheld_until: AtomicU64::new(0),
-            reporter: OnceLock::new(),
+            reporter: Mutex::default(),
             is_follower: AtomicBool::new(false),
             was_warned_of: AtomicBool::new(false),
         }
@@ -194,11 +194,9 @@ impl ClientSession {
         }
     }
 
-    /// Records that a broker sends heartbeats on this connection. If the connection closes, the broker's process has
-    /// probably ended.
-    pub(crate) fn set_reporter(&self, broker: BrokerId) {
-        // A broker keeps its id for as long as its process runs.
-        let _ = self.reporter.set(broker);
+    /// Records the broker whose process has probably ended if this connection closes.
+    pub(crate) fn set_reporter(&self, broker: Option<BrokerId>) {
+        *self.reporter.lock() = broker;
     }
 
     /// Records that the other end is a broker that replicates from this one.

@@ -8,6 +8,10 @@ use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, Heartbeat};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
+use std::time::Duration;
+
+/// No broker gives up a heartbeat within this time.
+const PROMPT_MAX: Duration = Duration::from_secs(1);
 
 /// Responds once the heartbeat's changes are committed.
 pub(crate) async fn handle(cx: &RequestContext, call: Call<'_, BrokerHeartbeatRequest>) -> BrokerHeartbeatResponse {
@@ -16,7 +20,6 @@ pub(crate) async fn handle(cx: &RequestContext, call: Call<'_, BrokerHeartbeatRe
         return refused(cx.access.cluster_denial());
     }
     let request = call.request;
-    call.peer.set_reporter(BrokerId(request.broker_id));
     let heartbeat = Heartbeat {
         id: BrokerId(request.broker_id),
         epoch: request.broker_epoch,
@@ -26,7 +29,13 @@ pub(crate) async fn handle(cx: &RequestContext, call: Call<'_, BrokerHeartbeatRe
         offline: request.offline_log_dirs,
         cordoned: request.cordoned_log_dirs,
     };
-    match cx.cluster.control.commit(&Command::Heartbeat(heartbeat)).await {
+    // A living broker closes its connection if the response is late, as it is while the disk of the metadata log stalls.
+    call.peer.set_reporter(None);
+    let begun = cx.host.clock.monotonic();
+    let answer = cx.cluster.control.commit(&Command::Heartbeat(heartbeat)).await;
+    let is_prompt = cx.host.clock.monotonic().since(begun) < PROMPT_MAX;
+    call.peer.set_reporter(is_prompt.then_some(BrokerId(request.broker_id)));
+    match answer {
         Ok(Answer::Heartbeat(permission)) => BrokerHeartbeatResponse {
             is_caught_up: permission.is_caught_up,
             is_fenced: permission.is_fenced,

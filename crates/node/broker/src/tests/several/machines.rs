@@ -258,3 +258,17 @@ fn disk_whose_syncs_lag_keeps_its_leaders_while_appends_complete() {
         }
     });
 }
+
+#[test]
+fn brokers_that_give_up_their_heartbeats_at_a_stalled_metadata_log_keep_their_leaders() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        cluster.create("t", &[&[1, 2, 3], &[2, 3, 1], &[3, 1, 2]]).await;
+        // A broker fetches no metadata while it cannot write the last response.
+        (1..=3).for_each(|id| cluster.broker(id).disk().stall_lane("raft", 9 * SECOND));
+        sim.sleep(SECOND).await;
+        cluster.controller.disk().stall_lane("raft", 8 * SECOND);
+        sim.sleep(20 * SECOND).await;
+        assert_eq!(partitions(&sim, &cluster.connect(1).await).await.unwrap(), [(1, 3), (2, 3), (3, 3)]);
+    });
+}
