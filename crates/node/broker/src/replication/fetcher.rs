@@ -254,10 +254,11 @@ impl Fetcher {
         let connection = self.connect().await?;
         let version = self.around.image.load().metadata_version().fetch_version();
         let version = connection.versions(ApiKey::Fetch).map_or(version, |both| version.min(ApiVersion(both.max)));
-        let rejoins_at = if self.works.is_empty() { self.core.rested_at() } else { Some(self.now()) };
-        let wait = self.wait.begin(self.now(), rejoins_at);
+        let now = self.now();
+        let rejoins_at = if self.works.is_empty() { self.core.rested_at() } else { Some(now) };
+        let wait = self.wait.begin(now, rejoins_at);
         let message = request::fetch(&self.around, request, version, wait);
-        let deadline = self.now() + self.around.settings.timeout;
+        let deadline = now + self.around.settings.timeout;
         let call = connection.call(&message, Some(version), deadline);
         let reply = self.attend(call).await;
         self.wait.end();
@@ -356,9 +357,8 @@ impl Fetcher {
     async fn connect(&mut self) -> Result<Arc<Connection>, Failure> {
         let registered = self.around.registered(self.leader);
         let is_same = self.registered == registered;
-        if let Some(connection) = self.connection.take_if(|connection| is_same && connection.is_open()) {
-            self.connection = Some(connection.clone());
-            return Ok(connection);
+        if let Some(connection) = self.connection.as_ref().filter(|connection| is_same && connection.is_open()) {
+            return Ok(connection.clone());
         }
         self.registered = registered;
         // The old fetch session ended with the leader's process, or the next request will close it.

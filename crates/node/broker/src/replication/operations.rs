@@ -109,8 +109,8 @@ pub(super) async fn carry_out(
         (Effect::TruncateFor { epoch, leader }, _) => {
             Box::pin(truncate_for(&around, connection.as_deref(), &partition, epoch, leader)).await
         }
-        (Effect::Truncate { epoch, to }, _) => partition.truncate_to(epoch, to).await,
-        (Effect::Restart { epoch, at }, _) => partition.restart_at(epoch, at).await,
+        (Effect::Truncate { epoch, to }, _) => Box::pin(partition.truncate_to(epoch, to)).await,
+        (Effect::Restart { epoch, at }, _) => Box::pin(partition.restart_at(epoch, at)).await,
         // Querying the leader's offsets needs a connection. Without one, the partition starts over.
         (Effect::Append { .. } | Effect::AskBounds { .. } | Effect::StartBehindTier { .. } | Effect::Stop, _) => {
             Err(CopyError::Changed)

@@ -225,11 +225,14 @@ async fn look_or_wait(
 ) -> Vec<Looked> {
     let follower = follower(&call.request);
     let max_wait = Duration::from_millis(u64::try_from(call.request.max_wait_ms).unwrap_or(0));
-    let mut looked = take(cx, call, turn, rack).await;
-    if let Some(follower) = follower {
-        note_all(&mut looked, follower, cx.host.clock.monotonic());
+    let mut looked = Vec::new();
+    if !follower.is_some_and(|follower| is_caught_up(cx, call, turn, follower)) {
+        looked = take(cx, call, turn, rack).await;
+        if let Some(follower) = follower {
+            note_all(&mut looked, follower, cx.host.clock.monotonic());
+        }
+        look_all(reads, &mut looked);
     }
-    look_all(reads, &mut looked);
     // As in Kafka, a fetch with nothing but remote records waits for them even if the client wants no wait.
     let remote_wait = reads.remote.wait_max().filter(|_| looked.iter().all(|one| one.look.size() == 0));
     let max_wait = max_wait.max(remote_wait.unwrap_or_default());
@@ -278,6 +281,27 @@ async fn look_or_wait(
             return looked;
         }
     }
+}
+
+/// Records a follower's positions, and returns true if its fetch has nothing to read before it waits. The partitions then stay
+/// in the session's list, and are read once, after the wait. Any change after this check ends that wait.
+fn is_caught_up(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, turn: &Turn, follower: Follower) -> bool {
+    let waits = call.request.max_wait_ms > 0 && call.request.min_bytes > 0 && call.request.max_bytes > 0;
+    // With `nearest`, a new high watermark shortens the wait, which only a read shows.
+    if !waits
+        || !turn.is_incremental()
+        || nearest::is_enabled(cx)
+        || !cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster)
+    {
+        return false;
+    }
+    let Some(ready) = turn.peek() else { return false };
+    let now = cx.host.clock.monotonic();
+    let is_caught_up = ready.iter().all(|(spec, partition)| partition.view().end().0 == spec.offset)
+        && ready.iter().all(|(spec, partition)| note_progress(partition, spec, follower, now) == Ok(true));
+    // Otherwise the caller records all positions again.
+    ready.iter().filter(|_| is_caught_up).for_each(|(_, partition)| partition.write_queued());
+    is_caught_up
 }
 
 /// Records a follower's position in all partitions, then advances their high watermarks. This completes waiting produce

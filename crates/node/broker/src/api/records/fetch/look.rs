@@ -243,20 +243,21 @@ fn position(spec: &Spec) -> Position {
 }
 
 /// Records a follower's progress: it has all records below its fetch offset. An offset that exists only in the
-/// follower's log does not count.
+/// follower's log does not count, and this returns false for it.
 pub(super) fn note_progress(
     partition: &Partition,
     spec: &Spec,
     follower: Follower,
     now: Monotonic,
-) -> Result<(), ErrorCode> {
+) -> Result<bool, ErrorCode> {
     partition.leads().map_err(outcome::unavailable)?;
     let epoch = partition.leader_epoch();
     check_epoch(partition, spec.current_leader_epoch)?;
     if compare(partition, spec) != Found::Records {
-        return Ok(());
+        return Ok(false);
     }
-    partition.fetched(epoch, (follower.id, follower.epoch), position(spec), now).map_err(|why| match why {
+    let noted = partition.fetched(epoch, (follower.id, follower.epoch), position(spec), now);
+    noted.map(|()| true).map_err(|why| match why {
         // The replica may be so new that this leader does not know of it yet.
         NotFollower::Unassigned if spec.current_leader_epoch >= 0 => ErrorCode::UNKNOWN_LEADER_EPOCH,
         NotFollower::Unassigned | NotFollower::Outdated => ErrorCode::NOT_LEADER_OR_FOLLOWER,

@@ -3,8 +3,12 @@
 
 use ottla_replica::{Change, Watcher};
 use parking_lot::Mutex;
+use smallvec::SmallVec;
 use std::collections::VecDeque;
 use tokio::sync::Notify;
+
+/// The slots of one fetch. A usual fetch needs no allocation for them.
+pub(super) type SlotList = SmallVec<[u32; 16]>;
 
 /// The kind of reader that a session serves.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -84,11 +88,18 @@ impl Ready {
         self.queue.lock().wakes_at_commits = true;
     }
 
-    /// Takes the list. A partition that changes from now on enters it again.
-    pub(super) fn take(&self) -> Vec<u32> {
+    /// Returns a copy of the list. Only a change from now on ends a wait.
+    pub(super) fn peek(&self) -> SlotList {
         let mut queue = self.queue.lock();
         queue.has_rung = false;
-        let slots: Vec<u32> = queue.slots.iter().copied().collect();
+        queue.slots.iter().copied().collect()
+    }
+
+    /// Takes the list. A partition that changes from now on enters it again.
+    pub(super) fn take(&self) -> SlotList {
+        let mut queue = self.queue.lock();
+        queue.has_rung = false;
+        let slots: SlotList = queue.slots.iter().copied().collect();
         queue.slots.clear();
         for slot in &slots {
             queue.is_in[*slot as usize] = false;

@@ -1,14 +1,17 @@
 //! One fetch session: its partitions, the offsets last sent for each, and the partitions that a fetch must read.
 
-use super::ready::{Audience, Ready};
-use super::{NO_SESSION, Told, Wanted, listed};
+use super::ready::{Audience, Ready, SlotList};
+use super::{NO_SESSION, Spec, Told, Wanted, listed};
 use ottla_messages::fetch::FetchRequest;
 use ottla_replica::{Partition, Watching};
 use ottla_wire::Uuid;
 use parking_lot::Mutex;
+use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+
+type ReadyPartitions = SmallVec<[(Spec, Arc<Partition>); 16]>;
 
 /// Initial state, which differs from all real offsets, so that they are always sent.
 const NOTHING: Told = Told { watermark: -1, log_start: -1 };
@@ -118,8 +121,7 @@ impl Session {
     pub(super) fn take_in(&self, request: &FetchRequest<'_>) -> usize {
         let mut list = self.list.lock();
         let before = list.bytes();
-        let mut named = Vec::with_capacity(request.topics.iter().map(|topic| topic.partitions.len()).sum());
-        listed(request).for_each(|wanted| named.push(list.name(wanted)));
+        let named: SlotList = listed(request).map(|wanted| list.name(wanted)).collect();
         for topic in &request.forgotten_topics_data {
             let name = (!topic.topic.is_empty()).then(|| Arc::from(&*topic.topic));
             for index in &topic.partitions {
@@ -198,6 +200,14 @@ impl Turn {
         self.session.len() == 0
     }
 
+    /// Returns the partitions that the request must read, and leaves them in the list. Returns None if one of them is not
+    /// watched yet.
+    pub(crate) fn peek(&self) -> Option<ReadyPartitions> {
+        let list = self.session.list.lock();
+        let ready = self.session.ready.peek().into_iter().filter_map(|slot| list.slots.get(slot as usize)?.as_ref());
+        ready.map(|kept| Some((kept.wanted.spec, kept.watching.as_ref()?.partition().clone()))).collect()
+    }
+
     /// Takes the partitions that the request must read.
     pub(crate) fn take<T>(&self, unread: impl Fn(Item) -> T) -> Vec<T> {
         let list = self.session.list.lock();
@@ -211,8 +221,11 @@ impl Turn {
     /// Puts partitions back before a wait; unchanged ones become idle. Returns true if one was not watched before and
     /// must be read again before the wait.
     pub(crate) fn rest<T>(&self, looked: &[T], seen: impl Fn(&T) -> Seen<'_>) -> bool {
+        if looked.is_empty() {
+            return false;
+        }
         let mut list = self.session.list.lock();
-        let (mut any_new, mut awake) = (false, Vec::with_capacity(looked.len()));
+        let (mut any_new, mut awake) = (false, SlotList::new());
         for seen in looked.iter().map(seen) {
             let Some(kept) = list.seen(seen.item) else { continue };
             let is_new = kept.watch(seen.item.slot, seen.partition, &self.session.ready);
@@ -257,7 +270,7 @@ impl Turn {
             return;
         }
         let mut list = self.session.list.lock();
-        let (mut unserved, mut served) = (Vec::new(), Vec::with_capacity(looked.len()));
+        let (mut unserved, mut served) = (SlotList::new(), SlotList::new());
         looked.retain(|one| {
             let seen = seen(one);
             let Some(kept) = list.seen(seen.item) else { return self.is_full };
