@@ -112,6 +112,8 @@ class Bench:
             with runners[side](query, form, topic) as (process, before_s, group):
                 if group:
                     self._wait_for_commits(process, group, form)
+                if side == "SQL":
+                    process.until("the repartition topics are read", self._has_no_lag)
                 used_s = cpu_s(process.pid) - before_s
             if side not in results:
                 results[side] = self._digest(query, topic)
@@ -212,6 +214,9 @@ class Bench:
         settings = {"bootstrap.servers": self.node.address, "group.id": group, "isolation.level": "read_uncommitted"}
         with contextlib.closing(self.kafka.Consumer(settings)) as consumer:
             process.until("all bids are committed", lambda: sum(each.offset for each in consumer.committed(partitions, 60)) == self.bids)
+
+    def _has_no_lag(self) -> bool:
+        return all(json.loads(line)["LAG"] == 0 for line in processes.output(self._sql("--json", "SHOW QUERIES")).splitlines())
 
     def _digest(self, query: str, topic: str) -> tuple[int, int]:
         """Returns the count of the result's rows and a hash of their keys, timestamps and values. Of a table, the last row of each key counts."""
