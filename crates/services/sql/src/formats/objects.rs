@@ -36,7 +36,7 @@ impl ObjectReader {
     fn fill(&mut self, row: &mut [Value], json: &str, columns: &[(String, SqlType)], case: NameCase) -> bool {
         let mut is_usual = true;
         let filled = self.known.as_ref().and_then(|(layout, targets)| {
-            layout.each_value(json, |at, value| {
+            layout.each_scanned(json, |at, value| {
                 let Some(column) = targets[at] else { return Some(()) };
                 let of = &columns[column].1;
                 if !put_plain(value, of, &mut row[column]) {

@@ -63,8 +63,13 @@ impl MemberLayout {
     }
 
     /// Passes each value with its position to `take`. Returns None if the text has another layout, or if `take` does so.
+    pub fn each_value<'a>(&self, text: &'a str, mut take: impl FnMut(usize, &'a str) -> Option<()>) -> Option<()> {
+        self.each_scanned(text, |position, value| take(position, value.text))
+    }
+
+    /// Like [`MemberLayout::each_value`], with what the scan has found out about each value.
     #[inline(always)]
-    pub fn each_value<'a>(
+    pub fn each_scanned<'a>(
         &self,
         text: &'a str,
         mut take: impl FnMut(usize, ScannedValue<'a>) -> Option<()>,
@@ -239,7 +244,7 @@ mod tests {
             let mut values = Vec::new();
             if layout
                 .each_value(&object, |_, value| {
-                    values.push(value.text);
+                    values.push(value);
                     Some(())
                 })
                 .is_some()
