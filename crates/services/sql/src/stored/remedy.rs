@@ -43,8 +43,9 @@ impl StoredQuery {
         };
         (!names.is_empty()).then(|| {
             format!(
-                "The option PARTITIONER on {} would save a repartition topic: {values} all records. Add it with CREATE OR \
-                 REPLACE, then drop this query and create it again. With a wrong value, the query stops.",
+                "The option PARTITIONER on {} would save a repartition topic: {values} all records. This query keeps \
+                 its plan. To use the option, add it with CREATE OR REPLACE, DROP the result with DELETE TOPIC, and create the \
+                 query again. It then begins anew with what the sources still hold. With a wrong value, it stops.",
                 names.join(" and ")
             )
         })
