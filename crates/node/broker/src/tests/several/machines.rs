@@ -1,9 +1,10 @@
 //! A broker's clock goes wrong, or one of its disks hangs.
 
-use super::replicated::{BY_NAME, partitions, produce, producer_id};
+use super::replicated::{BY_NAME, partitions, produce, producer_id, whole_cluster};
 use super::separate::Cluster;
-use super::{CLUSTER, DIR, SECOND};
+use super::{CLUSTER, DIR, NAMES, SECOND, ask};
 use ottla_client::admin::Timings;
+use ottla_messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_messages::describe_log_dirs::DescribeLogDirsRequest;
 use ottla_messages::describe_producers::{DescribeProducersRequest, TopicRequest};
@@ -261,14 +262,22 @@ fn disk_whose_syncs_lag_keeps_its_leaders_while_appends_complete() {
 
 #[test]
 fn brokers_that_give_up_their_heartbeats_at_a_stalled_metadata_log_keep_their_leaders() {
-    Sim::run(1, async |sim: Sim| {
-        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
-        cluster.create("t", &[&[1, 2, 3], &[2, 3, 1], &[3, 1, 2]]).await;
-        // A broker fetches no metadata while it cannot write the last response.
-        (1..=3).for_each(|id| cluster.broker(id).disk().stall_lane("raft", 9 * SECOND));
-        sim.sleep(SECOND).await;
-        cluster.controller.disk().stall_lane("raft", 8 * SECOND);
-        sim.sleep(20 * SECOND).await;
-        assert_eq!(partitions(&sim, &cluster.connect(1).await).await.unwrap(), [(1, 3), (2, 3), (3, 3)]);
-    });
+    // One of the pairs is a follower and the controller. The follower then fetches nothing, and the controller commits nothing.
+    for (first, second) in [(0, 1), (0, 2), (1, 0)] {
+        Sim::run(1, async |sim: Sim| {
+            let (nodes, client) = whole_cluster(&sim).await;
+            let leaders = async || partitions(&sim, &ask(&sim, &client, NAMES[0]).await.unwrap()).await.unwrap();
+            let before = leaders().await;
+            for (at, seconds) in [(first, 11), (second, 8)] {
+                nodes[at].disk().stall(DIR.as_ref(), seconds * SECOND);
+                let name = format!("change-{at}").into();
+                let topic = CreatableTopic { name, num_partitions: 1, replication_factor: 1, ..Default::default() };
+                let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 20_000, validate_only: false };
+                // The request only causes a write to the metadata log, and may time out.
+                _ = ask(&sim, &client, NAMES[second]).await.unwrap().call(&request, None, sim.now() + SECOND).await;
+            }
+            sim.sleep(20 * SECOND).await;
+            assert_eq!(leaders().await, before, "{first} {second}");
+        });
+    }
 }
