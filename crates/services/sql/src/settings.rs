@@ -31,7 +31,7 @@ pub(crate) const IDLE: Setting = Setting::new("source.idle.ms", Kind::Int, "2000
 pub(crate) const HISTORY: Setting = Setting::new("table.history", Kind::Boolean, "false")
     .doc("Whether a stored table writes every change in timestamp order from its start. A stream that joins the table turns this on. To turn it off, end the join and set `false`. The default is `true` if a later statement of the same script joins a stream with the table.");
 pub(crate) const HISTORY_CHECK: Setting = Setting::new("table.history.check", Kind::Boolean, "true")
-    .doc("Whether a stream's row fails if the joined stored table did not write every change at the row's time. With `false`, the join uses the last row that the table had written. Unless this is set, bare queries and queries stored by earlier builds behave as with `false`, and count the affected rows.");
+    .doc("Whether a stream's row fails if the joined stored table did not write every change at the row's time. With `false`, the join uses the last row that the table had written. Unless this is set, bare queries behave as with `false`, and count the affected rows.");
 pub(crate) const JOIN_GRACE: Setting = Setting::new("table.join.grace.ms", Kind::Long, "86400000")
     .valid(Valid::Between(0, CENTURY_MS))
     .doc("How long a stored join keeps the replaced rows of a table, so that a stream's row that comes out of order joins the row of its own time. With 0, a row joins the row of its stamp.");
@@ -69,7 +69,7 @@ pub(crate) const SUM_TYPE: Setting = Setting::new("sum.type", Kind::String, "wid
     .doc("With `wide`, a stored `SUM` of `INT` is a `BIGINT`, and one of `DECIMAL` has 38 digits. With `argument`, it has the type of its argument, as in ksqlDB. That is the default if the result has a schema already, or the format `KAFKA`. Set `wide` before `OR REPLACE` to widen a query.");
 pub(crate) const TIME_HEADER: Setting = Setting::new("time.header", Kind::String, "auto")
     .valid(Valid::OneOf(&["auto", "text"]))
-    .doc("With `auto`, the header `__ottla.time` stays binary between two queries of a development build, so that its workers can read it. With `text`, it is always ASCII.");
+    .doc("With `text`, the header `__ottla.time` is always ASCII. With `auto`, it is binary only where the manual's page on upgrading says so.");
 pub(crate) const KEY_FORMAT: Setting = Setting::new("ksql.persistence.default.format.key", Kind::String, "KAFKA")
     .valid(FORMATS)
     .doc("Key format of a declaration that names none.");

@@ -179,7 +179,7 @@ impl Access {
     pub async fn warn_if_open(&self, admin: &Admin, server: &str) {
         if matches!(self.credentials, Credentials::None) && has_authorizer(admin).await.is_ok_and(|has| has) {
             tracing::warn!(
-                "{server} has no login, so whoever reaches its port passes over the ACLs of the cluster; set {}=true",
+                "{server} has no login, so whoever reaches its port bypasses the ACLs of the cluster; set {}=true",
                 KAFKA_LOGINS.name
             );
         }

@@ -126,18 +126,23 @@ impl PartReader {
             return Ok(if is_wrapped { Some(values) } else { self.columns_of(Value::Struct(values)) });
         }
         if format == RecordFormat::Kafka {
-            // This format has one column at most.
-            let Some(at) = self.wanted.first() else { return Ok(Some(Vec::new())) };
-            return Ok(Some(vec![kafka::read(bytes, &self.layout.columns[*at].1)?]));
+            return self.read_kafka(bytes);
         }
         self.read_any(bytes, headers)
+    }
+
+    /// The format `KAFKA` has one column at most.
+    #[inline(always)]
+    fn read_kafka(&self, bytes: &[u8]) -> Result<Option<Vec<Value>>, CodecError> {
+        let Some(at) = self.wanted.first() else { return Ok(Some(Vec::new())) };
+        Ok(Some(vec![kafka::read(bytes, &self.layout.columns[*at].1)?]))
     }
 
     fn read_any(&mut self, bytes: &[u8], headers: SchemaHeaders<'_>) -> Result<Option<Vec<Value>>, CodecError> {
         let whole = match self.layout.encoding.format {
             RecordFormat::None => return Ok(None),
             RecordFormat::Delimited => return Ok(Some(self.read_line(text(bytes)?)?)),
-            RecordFormat::Kafka => unreachable!("`read` takes this format"),
+            RecordFormat::Kafka => return self.read_kafka(bytes),
             RecordFormat::Json => self.read_json(text(bytes)?.trim_ascii())?,
             RecordFormat::ConnectJson => {
                 let Data { schema, value } = self.envelopes.read(text(bytes)?.trim_ascii())?;

@@ -10,7 +10,7 @@ use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::time::Duration;
 
-/// No broker gives up a heartbeat within this time.
+/// A broker with a session of at least twice this time does not give up a heartbeat so soon.
 const PROMPT_MAX: Duration = Duration::from_secs(1);
 
 /// Responds once the heartbeat's changes are committed.

@@ -21,7 +21,7 @@ const MANY: i32 = 200;
 /// The further round trips for the further 180 objects. A page holds 100 objects or more, and `health` has about twenty
 /// steps. One request for each object would be 180.
 const GROWTH_MAX: usize = 90;
-/// The most round trips of a `produce` with one record, which needs about 7.
+/// The most round trips of a `produce` with one record, which needs 8 or 9.
 const PRODUCE_MAX: usize = 12;
 const PRODUCE: &str = "produce wide --literal-value {}";
 
