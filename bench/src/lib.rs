@@ -37,7 +37,7 @@ struct Arguments {
 #[derive(Subcommand)]
 enum Command {
     /// The README's figures for CPU, start and memory: three nodes under fifteen loads of real clients, and the starts.
-    Headline(production::defaults::HeadlineOptions),
+    Headline(production::headline::HeadlineOptions),
     /// Runs the work whose profile decides the layout of the packaged program.
     Train,
     /// Runs works on several servers in turn and prints medians and ratios.
@@ -158,11 +158,11 @@ pub fn main() -> ExitCode {
 
 fn run(command: Command) -> Result<()> {
     match command {
-        Command::Headline(options) => production::defaults::headline(options),
+        Command::Headline(options) => production::headline::run(options),
         Command::Train => production::train::run(),
         Command::Compare(options) => compare::run(&options),
         Command::Produce(options) => produce(&options),
-        Command::Startup(options) => proof::startup::run(&options),
+        Command::Startup(options) => proof::startup::run(&options).map(drop),
         Command::Partitions(options) => proof::partitions::run(&options),
         Command::Aged(options) => aged::run(&options),
         Command::Recovery(options) => proof::recovery::run(&options),

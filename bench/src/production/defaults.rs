@@ -10,7 +10,6 @@ use super::results::{Figure, Figures, Results};
 use super::stage::{self, Trial, Work, positive};
 use crate::cluster::TopicShape;
 use crate::failure::{Result, said};
-use crate::proof::startup;
 use crate::server::busy::BusySample;
 use crate::server::jvm::LineProgram;
 use crate::server::layout;
@@ -28,22 +27,12 @@ const HIGHEST_DURATION: Duration = Duration::from_secs(60);
 pub(crate) struct Options {
     /// Rows of the table. bench/README.md lists them.
     #[arg(default_values = ["java", "librdkafka", "java-1000p"], value_parser = loads::named)]
-    rows: Vec<ClientLoad>,
+    pub(super) rows: Vec<ClientLoad>,
     /// Megabytes of records a second in the rows java and librdkafka. java-1000p and java-10g get a quarter of it.
     #[arg(long, default_value_t = 20.0, value_parser = positive)]
-    megabytes: f64,
+    pub(super) megabytes: f64,
     #[command(flatten)]
-    stage: stage::Options,
-}
-
-/// Arguments of `headline`.
-#[derive(clap::Args, Clone, Debug)]
-pub(crate) struct HeadlineOptions {
-    /// Megabytes of records a second in the rows java and librdkafka.
-    #[arg(long, default_value_t = 0.25, value_parser = positive)]
-    megabytes: f64,
-    #[command(flatten)]
-    stage: stage::Options,
+    pub(super) stage: stage::Options,
 }
 
 struct RealClients<'a> {
@@ -53,16 +42,12 @@ struct RealClients<'a> {
     program: &'a RefCell<LineProgram>,
 }
 
-/// Prints the README's figures for CPU, start and memory.
-pub(crate) fn headline(HeadlineOptions { megabytes, stage }: HeadlineOptions) -> Result<()> {
-    let options = Options { rows: loads::HEADLINE.into(), megabytes, stage: stage.without_floor() };
-    let starts = options.stage.of_starts()?;
-    run(&options)?;
-    startup::run(&starts)
-}
-
 /// Measures the rows and prints the table.
 pub(crate) fn run(options: &Options) -> Result<()> {
+    measure_rows(options).map(drop)
+}
+
+pub(super) fn measure_rows(options: &Options) -> Result<Results> {
     let folder = crate::scratch_folder(None)?;
     let needs = |is_librdkafka| options.rows.iter().any(|load| load.is_librdkafka == is_librdkafka);
     let java = needs(false).then(|| LineProgram::java("broker", "java", "Steady")).transpose()?.map(RefCell::new);

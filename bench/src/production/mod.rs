@@ -2,6 +2,7 @@
 
 mod cluster;
 pub(crate) mod defaults;
+pub(crate) mod headline;
 mod loads;
 pub(crate) mod openmessaging;
 pub(crate) mod plot;

@@ -111,7 +111,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         "OpenMessaging with three replicas; fixed and backlog workloads have {} records a second",
         options.rate
     );
-    stage::run(&options.stage, &works, Results::new(load))
+    stage::run(&options.stage, &works, Results::new(load)).map(drop)
 }
 
 struct Workload {

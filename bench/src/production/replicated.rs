@@ -73,7 +73,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     }
     let rate = options.megabytes.map_or_else(|| "the highest rate".to_owned(), |rate| format!("{rate} MB/s"));
     let load = format!("Three replicas, records of 1 KB in batches of {} KB, {rate}", options.batch_kilobytes);
-    stage::run(&options.stage, &works, Results::new(load))
+    stage::run(&options.stage, &works, Results::new(load)).map(drop)
 }
 
 struct Replicated<'a> {

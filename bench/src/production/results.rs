@@ -1,6 +1,6 @@
 //! The figures of all runs, as a table of medians and as JSON.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
 
@@ -101,6 +101,9 @@ pub(super) struct Results {
     /// The load in words.
     pub(super) load: String,
     runs: Vec<Run>,
+    /// The works in which a JVM was measured before its costs had settled.
+    #[serde(default)]
+    pub(super) unsettled: BTreeSet<String>,
 }
 
 /// One work on one server.
@@ -114,7 +117,7 @@ struct Run {
 
 impl Results {
     pub(super) fn new(load: String) -> Results {
-        Results { load, runs: Vec::new() }
+        Results { load, runs: Vec::new(), unsettled: BTreeSet::new() }
     }
 
     pub(super) fn add(&mut self, work: &str, server: &str, figures: Figures) {

@@ -158,10 +158,10 @@ impl Trial<'_> {
     }
 }
 
-/// Runs each work on each server, round after round, and prints the results.
+/// Runs each work on each server, round after round, and prints and returns the results.
 ///
 /// TLS between nodes is a setting of a cluster, so the works in plaintext have their clusters and rounds first.
-pub(super) fn run<W: Work>(options: &Options, works: &[W], mut results: Results) -> Result<()> {
+pub(super) fn run<W: Work>(options: &Options, works: &[W], mut results: Results) -> Result<Results> {
     let contenders = options.binaries.contenders(&options.servers)?;
     // A wrong path is found before minutes are spent.
     options.json.iter().try_for_each(|path| results.write(path))?;
@@ -178,7 +178,11 @@ pub(super) fn run<W: Work>(options: &Options, works: &[W], mut results: Results)
         stage.start(&contenders, *first)?;
         eprintln!("warming up");
         for work in works.iter().filter(|work| !work.is_repetition()) {
-            (0..stage.clusters.len()).try_for_each(|at| stage.warm(at, *work))?;
+            for at in 0..stage.clusters.len() {
+                if !stage.warm(at, *work)? {
+                    results.unsettled.insert(work.name());
+                }
+            }
         }
         for round in 1..=options.rounds {
             for work in &works {
@@ -191,7 +195,7 @@ pub(super) fn run<W: Work>(options: &Options, works: &[W], mut results: Results)
     println!(
         "Latencies need runs of {seconds} s; see --seconds and --gigabytes. The built-in load also has to roll segments."
     );
-    Ok(())
+    Ok(results)
 }
 
 struct Stage<'a> {
@@ -218,8 +222,8 @@ impl Stage<'_> {
         Ok(())
     }
 
-    /// Runs the work without adding its figures to the results.
-    fn warm<W: Work>(&mut self, at: usize, work: &W) -> Result<()> {
+    /// Runs the work without adding its figures to the results. Returns false if the costs of a JVM have not settled.
+    fn warm<W: Work>(&mut self, at: usize, work: &W) -> Result<bool> {
         let kind = self.clusters[at].contender.kind;
         if kind.is_ottla() {
             let target = self.clusters[at].create_topic(work.topic(self.duration))?;

@@ -24,8 +24,18 @@ pub(crate) struct Options {
     pub(crate) folder: Option<PathBuf>,
 }
 
-/// Measures and prints.
-pub(crate) fn run(options: &Options) -> Result<()> {
+/// The medians of one server, from exec to the first acknowledgement.
+pub(crate) struct StartFigures {
+    pub(crate) server: Kind,
+    pub(crate) with_format: Duration,
+    pub(crate) after_stop: Duration,
+    pub(crate) after_kill: Duration,
+    pub(crate) idle_megabytes: f64,
+}
+
+/// Measures, prints and returns the figures of each server.
+pub(crate) fn run(options: &Options) -> Result<Vec<StartFigures>> {
+    let mut all = Vec::new();
     for kind in &options.servers {
         let folder = crate::scratch_folder(options.folder.as_deref())?;
         if kind.is_jvm() {
@@ -46,16 +56,16 @@ pub(crate) fn run(options: &Options) -> Result<()> {
                 idle = process::resident(server.pid()?)?;
             }
         }
+        let [with_format, after_stop, after_kill] = [fresh, clean, killed].map(super::median);
+        let idle_megabytes = idle as f64 / 1e6;
         println!(
-            "{:<14} exec to first ack: {:.1?} with format, {:.1?} after a clean stop, {:.1?} after kill -9; idle {:.1} MB",
+            "{:<14} exec to first ack: {with_format:.1?} with format, {after_stop:.1?} after a clean stop, \
+             {after_kill:.1?} after kill -9; idle {idle_megabytes:.1} MB",
             kind.name(),
-            super::median(fresh),
-            super::median(clean),
-            super::median(killed),
-            idle as f64 / 1e6,
         );
+        all.push(StartFigures { server: *kind, with_format, after_stop, after_kill, idle_megabytes });
     }
-    Ok(())
+    Ok(all)
 }
 
 fn first_ack(server: &mut Server, began: Instant, create: bool) -> Result<Duration> {

@@ -90,7 +90,7 @@ pub(crate) fn take_peak(pid: u32) -> Result<u64> {
 }
 
 /// Returns the bytes of a line such as `MemFree: 12 kB` in a file of `/proc`.
-pub(super) fn bytes_of(facts: &str, name: &str) -> Option<u64> {
+pub(crate) fn bytes_of(facts: &str, name: &str) -> Option<u64> {
     let line = facts.lines().find_map(|line| line.strip_prefix(name))?;
     line.trim().trim_end_matches(" kB").parse::<u64>().ok().map(|kib| kib << 10)
 }

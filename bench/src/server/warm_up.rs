@@ -20,13 +20,13 @@ pub(crate) struct WarmUp {
 }
 
 impl WarmUp {
-    /// Warms a server with a workload if the server is a JVM.
-    pub(crate) fn server(self, kind: Kind, work: &str, cost_of_run: impl FnMut() -> Result<f64>) -> Result<()> {
-        if kind.is_jvm() { self.jvm(&format!("{} in {work}", kind.name()), cost_of_run) } else { Ok(()) }
+    /// Warms a server with a workload if the server is a JVM. Returns false if its costs have not settled.
+    pub(crate) fn server(self, kind: Kind, work: &str, cost_of_run: impl FnMut() -> Result<f64>) -> Result<bool> {
+        if kind.is_jvm() { self.jvm(&format!("{} in {work}", kind.name()), cost_of_run) } else { Ok(true) }
     }
 
-    /// Repeats a run, which returns its CPU in any unit. Prints whether the costs have settled or the time has run out.
-    pub(crate) fn jvm(self, name: &str, mut cost_of_run: impl FnMut() -> Result<f64>) -> Result<()> {
+    /// Repeats a run, which returns its CPU in any unit. Prints and returns whether the costs have settled in time.
+    pub(crate) fn jvm(self, name: &str, mut cost_of_run: impl FnMut() -> Result<f64>) -> Result<bool> {
         let start = Instant::now();
         let has_time = || start.elapsed().as_secs_f64() < self.prepare;
         let mut costs = Vec::new();
@@ -40,7 +40,7 @@ impl WarmUp {
         }
         let verdict = if is_settled(&costs) { "three rounds agree within a tenth" } else { "NOT SETTLED at the limit" };
         println!("warm-up of {name}: {verdict}, after {:.0?}; the rounds cost {costs:.2?}", start.elapsed());
-        Ok(())
+        Ok(is_settled(&costs))
     }
 }
 
