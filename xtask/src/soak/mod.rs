@@ -1,11 +1,13 @@
 //! Runs the suites that the gate has no time for. Each result is saved at once, so a run goes on where another was interrupted.
 
+mod overview;
 mod page;
 mod program;
 mod results;
 mod suites;
 #[cfg(test)]
 mod tests;
+mod totals;
 
 use program::SoakProgram;
 use results::{LatestResults, SuiteResult, counted_checks, counted_outcomes, due_suites, result_of};
@@ -15,6 +17,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use suites::{SoakSuite, all_suites};
+use totals::SearchTotals;
 
 const RESULTS: &str = "xtask/soak.json";
 const PAGE: &str = "docs/internals/results.md";
@@ -178,6 +181,7 @@ fn run_suite(
         has_passed,
         counts: checks.map(|[passed, failed]| format!("{passed} of {}", passed + failed)).unwrap_or_default(),
         seconds: start.elapsed().as_secs(),
+        totals: SearchTotals::of_output(&printed),
     }))
 }
 

@@ -1,6 +1,7 @@
 //! The latest result of each suite, and which suites are due.
 
 use super::suites::SoakSuite;
+use super::totals::SearchTotals;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -19,6 +20,8 @@ pub(super) struct SuiteResult {
     /// What the suite says about its checks.
     pub(super) counts: String,
     pub(super) seconds: u64,
+    #[serde(default, skip_serializing_if = "SearchTotals::is_empty")]
+    pub(super) totals: SearchTotals,
 }
 
 pub(super) fn result_of<'a>(suite: &SoakSuite, results: &'a LatestResults) -> Option<&'a SuiteResult> {

@@ -83,6 +83,41 @@ fn page_has_each_result_with_its_commit_and_says_what_has_not_run() {
     }
 }
 
+fn result_at(commit: &str, time: &str, has_passed: bool, output: &str) -> SuiteResult {
+    let (commit, time, totals) = (commit.to_owned(), time.to_owned(), SearchTotals::of_output(output));
+    SuiteResult { commit, time, command: "true".into(), has_passed, counts: String::new(), seconds: 1, totals }
+}
+
+#[test]
+fn overview_counts_nothing_from_before_the_commit_with_the_most_results() {
+    let seeds = "new seeds: 1, simulated milliseconds: 5400000\nnew seeds: 1, simulated milliseconds: 1800000\n";
+    let results = [
+        ("old", result_at("one", "1", true, seeds)),
+        ("worlds", result_at("two", "3", true, seeds)),
+        (
+            "bugs",
+            result_at("two", "2", true, "A is caught by seed Some(4)\nB is caught by seed 0\nA is caught by seed 9"),
+        ),
+        ("broken", result_at("two", "4", false, "new seeds: 70\nC is caught by seed None")),
+        ("fuzzer", result_at("three", "5", true, "Done 1200 runs in 301 second(s)\nDone 34 runs in 301 second(s)")),
+    ];
+    let suite = |name: &str| SoakSuite { name: name.into(), command: "true".into(), purpose: SuitePurpose::Rules };
+    let suites = Vec::from_iter(results.iter().map(|(name, _)| suite(name)).chain([suite("new")]));
+
+    let table = overview::overview_table(&suites, &results.map(|(name, it)| (name.to_owned(), it)).into());
+
+    for row in [
+        "| commit | two |",
+        "| suites | Of 6, 2 passed on that commit, 1 on later ones, and 1 failed: `broken` |",
+        "| new seeds | 2, with 2 simulated hours |",
+        "| fuzzing | 1,234 inputs for 2 targets |",
+        "| planted bugs | 2 were searched for and caught |",
+        "| not run on this code | `old`, `new`",
+    ] {
+        assert!(table.contains(row), "{row} is not in {table}");
+    }
+}
+
 #[test]
 fn suite_that_finds_no_test_fails() {
     let tree = ScratchTree::new("empty");

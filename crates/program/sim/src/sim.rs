@@ -69,6 +69,10 @@ impl Sim {
         }
         add(&mut met, &self.shared.around.network.met());
         let took = self.shared.around.clock.monotonic().since(Monotonic(0));
+        if from_env("OTTLA_SEED_FIRST").is_some_and(|first| self.seed() >= first) {
+            // The soak adds these lines up.
+            println!("new seeds: 1, simulated milliseconds: {}", took.as_millis());
+        }
         // Nodes hold the world that holds them.
         let nodes = std::mem::take(&mut *self.shared.nodes.lock());
         nodes.values().for_each(Node::end);

@@ -52,12 +52,11 @@ fn rows(
     Ok(rows)
 }
 
-/// `OTTLA_SEEDS` sets the number of seeds.
 #[test]
 fn rewriting_keeps_the_rows_of_random_queries() {
-    let seeds = std::env::var("OTTLA_SEEDS").map_or(SEEDS, |count| count.parse().unwrap());
+    let seeds = ottla_sim::seeds(SEEDS);
     let mut with_rows = 0;
-    for seed in 0..seeds {
+    for seed in seeds.clone() {
         let writer = QueryWriter::new(seed);
         let mut bench = TestBench::default();
         let records = writer.records();
@@ -78,7 +77,7 @@ fn rewriting_keeps_the_rows_of_random_queries() {
         }
     }
 
-    assert!(with_rows > seeds, "only {with_rows} results had rows");
+    assert!(with_rows > seeds.end - seeds.start, "only {with_rows} results had rows");
 }
 
 #[test]

@@ -238,16 +238,18 @@ fn judge(seed: u64, words: &[&str]) -> Result<bool, String> {
     judged.map_err(|why| format!("seed {seed}: {why}\n{text}"))
 }
 
-/// `OTTLA_SEEDS` sets the number of seeds.
 #[test]
 fn random_view_equals_its_select_after_every_commit() {
-    let seeds = std::env::var("OTTLA_SEEDS").map_or(SEEDS, |count| count.parse().unwrap());
+    let seeds = ottla_sim::seeds(SEEDS);
+    let count = seeds.clone().count();
 
-    let (right, wrong): (Vec<_>, Vec<_>) = (0..seeds).map(|seed| judge(seed, &[])).partition(Result::is_ok);
+    let (right, wrong): (Vec<_>, Vec<_>) = seeds.map(|seed| judge(seed, &[])).partition(Result::is_ok);
 
+    // The soak adds these lines up.
+    println!("new seeds: {count}");
     let first = Vec::from_iter(wrong.iter().filter_map(|it| it.clone().err()).take(8));
     assert!(wrong.is_empty(), "{} views are wrong:\n{}", wrong.len(), first.join("\n\n"));
-    assert!(right.iter().filter(|it| **it == Ok(true)).count() as u64 > seeds / 2, "too few views had rows");
+    assert!(right.iter().filter(|it| **it == Ok(true)).count() > count / 2, "too few views had rows");
 }
 
 #[test]
@@ -278,9 +280,9 @@ fn each_planted_bug_is_found() {
     for (bug, words) in bugs {
         let first = bug.while_planted(|| (0..30_000).find(|seed| judge(*seed, words).is_err()));
 
-        println!("{bug:?}: {first:?}");
         let first = first.unwrap_or_else(|| panic!("{bug:?} is not found"));
         assert_eq!(judge(first, words).err(), None, "the seed also fails without {bug:?}");
+        println!("{bug:?} is caught by seed {first}");
     }
 }
 

@@ -77,6 +77,6 @@ fn each_planted_bug_changes_a_result() {
         bug.plant();
         // Most seeds find most bugs, but only one of the last finds `UnverifiedIdleness`.
         let seed = (0..SEEDS).rfind(|seed| difference(*seed).is_some());
-        println!("{bug:?} is found by the seed {}", seed.unwrap_or_else(|| panic!("{bug:?} is not found")));
+        println!("{bug:?} is caught by seed {}", seed.unwrap_or_else(|| panic!("{bug:?} is not found")));
     }
 }

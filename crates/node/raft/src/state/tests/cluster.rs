@@ -482,6 +482,7 @@ fn planted_bugs_are_caught() {
     for bug in [Bug::ForgetsElections, Bug::AcksBeforeFlush, Bug::SkipsTruncation] {
         // A broken node may also stumble over the state's own assertions.
         let caught = (0..1_000).find(|seed| !matches!(std::panic::catch_unwind(|| play(*seed, bug)), Ok(Ok(_))));
+        println!("{bug:?} is caught by seed {caught:?}");
         assert!(caught.is_some(), "{bug:?} went unnoticed");
     }
 }
