@@ -4,6 +4,7 @@ from subprocess import DEVNULL
 
 from . import cache, processes
 from .processes import Process
+from .programs import run_as_script
 from .site import Site
 from .waiting import until
 
@@ -113,7 +114,7 @@ class Pairs(Site):
     def same(self, tool, *arguments):
         """The same lines, whatever their order, and the same exit code."""
         theirs = _shown(processes.run(self._kafka(PAIRS[tool], *arguments)))
-        ours = _shown(self.attempt(tool, *arguments))
+        ours = _shown(run_as_script(tool, "--bootstrap-server", self.address, *arguments))
         if theirs != ours:
             raise AssertionError(f"Kafka's tool {theirs!r}, ours {ours!r}")
 
@@ -123,7 +124,7 @@ class Pairs(Site):
         theirs = _shown(processes.run(self._kafka(PAIRS["consumer-groups"], *arguments)))
         if again:
             self.tool("consumer-groups", *again.split())
-        ours = _shown(self.attempt("consumer-groups", *arguments))
+        ours = _shown(run_as_script("consumer-groups", "--bootstrap-server", self.address, *arguments))
         if theirs != ours:
             raise AssertionError(f"Kafka's tool {theirs!r}, ours {ours!r}")
 

@@ -3,6 +3,7 @@ import functools
 import os
 import pathlib
 import shutil
+import subprocess
 import tempfile
 
 from . import cache, processes
@@ -49,6 +50,11 @@ def rust_programs(project: str) -> pathlib.Path:
 
 def ottla_binary() -> str:
     return built("ottla")
+
+
+def run_as_script(tool: str, *words: str) -> subprocess.CompletedProcess[str]:
+    """Runs a tool under the name of Kafka's script, as a link does. Only then does a refused change of a group exit with 0."""
+    return processes.run([f"kafka-{tool}.sh", *words], executable=ottla_binary())
 
 
 def check_out(commit: str, folder: pathlib.Path) -> None:

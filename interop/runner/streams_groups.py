@@ -113,7 +113,7 @@ class Story:
         self._compare("--describe", "--group", "word-count", "--members")
         lag = self.node.tool("streams-groups", "--describe", "--group", "word-count")
         assert "OFFSET-LAG" in lag and "lines" in lag and "word-count-counts-repartition" in lag, lag
-        refusal = self.node.tool("streams-groups", "--delete", "--group", "word-count", "--delete-all-internal-topics")
+        refusal = self.node.tool("streams-groups", "--delete", "--group", "word-count", "--delete-all-internal-topics", code=1)
         assert "could not be deleted" in refusal and "word-count-counts-changelog" in self.node.tool("topics", "--list"), refusal
 
     def remove(self) -> None:

@@ -28,7 +28,9 @@ class Tally:
         try:
             call()
         except Exception as error:  # a lane reports whatever went wrong
-            self.fail(name, "".join(traceback.format_exception_only(error)).strip())
+            # Only an assertion explains itself. Any other error needs the lines that raised it.
+            is_explained = isinstance(error, AssertionError) and str(error)
+            self.fail(name, "".join(traceback.format_exception_only(error) if is_explained else traceback.format_exception(error)).strip())
             return False
         self.ok(name)
         return True

@@ -26,6 +26,12 @@ CLASSES = {
     "e2e-latency": f"{TOOLS}.EndToEndLatency",
     "producer-perf-test": f"{TOOLS}.ProducerPerformance",
     "verifiable-consumer": f"{TOOLS}.VerifiableConsumer",
+    "share-groups": f"{TOOLS}.consumer.group.ShareGroupCommand",
+    "groups": f"{TOOLS}.GroupsCommand",
+    "console-share-consumer": f"{TOOLS}.consumer.ConsoleShareConsumer",
+    "share-consumer-perf-test": f"{TOOLS}.ShareConsumerPerformance",
+    "verifiable-share-consumer": f"{TOOLS}.VerifiableShareConsumer",
+    "dump-log": f"{TOOLS}.DumpLogSegments",
 }
 SEPARATOR = "\x1f"
 STACK_TRACE = r"\tat |\t\.\.\. |Caused by: |(java|org|com)\.[\w.$]+(Exception|Error)\b"
@@ -179,7 +185,7 @@ def _fill(line, words):
 def _same(kafka, typed):
     theirs = _shown(*kafka.run(*typed))
     done = processes.run([ottla_binary(), *typed])
-    ours = _shown(done.returncode, done.stdout, done.stderr)
+    ours = _shown(done.returncode, done.stdout, re.sub(r"This build is unoptimized.*\n", "", done.stderr))
     if typed[0] in MEASURING:
         theirs, ours = ((code, sorted({re.sub(r"[\d.]+(E-?\d+)?", "0", line) for line in lines})) for code, lines in (theirs, ours))
     if theirs != ours:

@@ -1,27 +1,16 @@
 """Ottla's tools of share groups beside Apache Kafka's: the same flags, the same lines, the same exit code."""
-import base64
 import json
 import re
-from subprocess import PIPE
 
-from .. import cache, processes
+from .. import processes
 from ..expect import contains, equal
-from ..processes import Process
-from ..programs import ottla_binary
+from ..programs import run_as_script
 from ..servers import Node
 from ..tally import Tally
-from .members import LANES, Member
+from ..typed import Typed
+from .members import Member
 from .queue import Queue
 
-TOOLS = "org.apache.kafka.tools"
-CLASSES = {
-    "share-groups": f"{TOOLS}.consumer.group.ShareGroupCommand",
-    "groups": f"{TOOLS}.GroupsCommand",
-    "console-share-consumer": f"{TOOLS}.consumer.ConsoleShareConsumer",
-    "share-consumer-perf-test": f"{TOOLS}.ShareConsumerPerformance",
-    "verifiable-share-consumer": f"{TOOLS}.VerifiableShareConsumer",
-    "dump-log": f"{TOOLS}.DumpLogSegments",
-}
 # Each line is typed into both tools. None of them changes anything.
 SHOWN = [
     "--describe --group busy",
@@ -90,7 +79,7 @@ class Both:
 
     def __init__(self, node: Node) -> None:
         self.node = node
-        self.java = Process(cache.java_program(LANES / "tools", "Typed", "tools"), stdin=PIPE, stdout=PIPE)
+        self.java = Typed()
 
     def show(self) -> None:
         for line in SHOWN:
@@ -145,12 +134,11 @@ class Both:
         return ([] if tool == "dump-log" else ["--bootstrap-server", self.node.address]) + line.split()
 
     def _ours(self, tool: str, line: str) -> tuple[int, str, str]:
-        done = processes.run([ottla_binary(), tool, *self._words(tool, line)])
+        done = run_as_script(tool, *self._words(tool, line))
         return done.returncode, done.stdout, done.stderr
 
     def _kafka(self, tool: str, line: str) -> tuple[int, str, str]:
-        code, out, err = self.java.ask(" ".join([CLASSES[tool], *self._words(tool, line)])).split(",")
-        return int(code), base64.b64decode(out).decode(), base64.b64decode(err).decode()
+        return self.java.run(tool, *self._words(tool, line))
 
 
 def _lines(said: tuple[int, str, str]) -> list[str]:
@@ -158,5 +146,5 @@ def _lines(said: tuple[int, str, str]) -> list[str]:
     code, out, err = said
     # The tools of Kafka 4.3 name another exception than those of 4.4.
     out = out.replace("java.lang.IllegalArgumentException: Group", "org.apache.kafka.common.errors.GroupIdNotFoundException: Group")
-    reason = sorted(err.splitlines()[0].replace(",", "").split()) if code else []
+    reason = sorted(err.partition("\n")[0].replace(",", "").split()) if code else []
     return [str(code), *reason, *sorted(out.splitlines())]
