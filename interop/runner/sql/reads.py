@@ -40,11 +40,14 @@ class ReadStory:
         self._compare_with_scans()
 
     def by_numeric_key(self) -> None:
-        self.site.sql("""SET 'sql.dialect'='postgresql'; CREATE MATERIALIZED VIEW v_numeric WITH (FORMAT='AVRO') AS
+        self.site.sql("""SET 'sql.dialect'='postgresql'; CREATE MATERIALIZED VIEW v_numeric WITH (FORMAT='AVRO', PARTITIONS=2) AS
             SELECT split_part(id, '-', 1)::numeric / 2 AS id, count(*) AS n FROM clicks GROUP BY 1""")
         for key, rows in {"3.5": [(2,)], "3.50": [(2,)], "10": [(1,)], "10.0": [(1,)], "3.25": []}.items():
             self.site.until_rows(f"SELECT n FROM v_numeric WHERE id = {key}", rows)
-        self._until_cheap("v_numeric", "10")
+        for key in "10", "10.0", "3.50":
+            self._until_cheap("v_numeric", key)
+            equal(self._post(f"SELECT n FROM v_numeric WHERE id = {key}"), [(1 + (key == "3.50"),)])
+        equal(self._post("SELECT COUNT(*) FROM v_numeric WHERE id IN (1, 2, 2.5, 3.0, 4, 5, 6, 7.50, 7.25)"), [(8,)])
 
     def whole(self) -> None:
         rows = self._post("SELECT * FROM v_json")

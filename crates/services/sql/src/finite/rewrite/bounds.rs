@@ -73,7 +73,8 @@ fn demanded(condition: &Expression, column: usize, of: &SqlType) -> Option<Vec<V
 
 /// Returns a constant as a value of a key column, if only that value equals it.
 fn key_value(item: Expression, of: &SqlType) -> Option<Value> {
-    let is_number = item.of.is_integer() && of.is_integer() || item.of == SqlType::Numeric && of.has_any_scale();
+    let is_exact = item.of.is_number() && item.of != SqlType::Double;
+    let is_number = item.of.is_integer() && of.is_integer() || is_exact && of.has_any_scale();
     match item.constant()? {
         // One time has many spellings.
         Value::String(text) if *of == SqlType::TimeText => (!may_be_time(text)).then(|| Value::String(text.clone())),
@@ -121,4 +122,24 @@ fn column(value: &Expression) -> Option<usize> {
 /// Returns an integer or an instant that is the same for all rows.
 fn number(value: &Expression) -> Option<i64> {
     value.constant().and_then(|value| instant(value).or(value.as_i64()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Expression, Operator, SqlType, Value, key_value};
+    use crate::error::Span;
+    use crate::types::parse_as;
+
+    fn numeric_key(text: &str, of: SqlType) -> Option<String> {
+        let constant = Expression::leaf(Operator::Constant(parse_as(text, &of).unwrap()), of, Span::default());
+        key_value(constant, &SqlType::Numeric).map(|value: Value| SqlType::Numeric.text(&value).to_string())
+    }
+
+    #[test]
+    fn each_exact_number_selects_a_numeric_key() {
+        assert_eq!(numeric_key("10", SqlType::Integer).unwrap(), "10");
+        assert_eq!(numeric_key("10.0", SqlType::decimal(2, 1)).unwrap(), "10");
+        assert_eq!(numeric_key("3.50", SqlType::decimal(1, 2)).unwrap(), "3.5");
+        assert_eq!(numeric_key("0.1", SqlType::Double), None);
+    }
 }
