@@ -22,6 +22,13 @@ def options_select_records_in_the_order_of_time(user: User) -> None:
     equal(user.run("ottla consumer-groups --list"), b"")
 
 
+def old_record_at_its_end_does_not_hide_a_partition(user: User) -> None:
+    user.create("resent", options="--partitions 2")
+    for partition, times in enumerate([[2, 4, 6, 0], [1, 3, 5]]):
+        user.run(f"ottla produce resent --format records --partition {partition}", json_lines([{"timestamp": START_MS + n, "value": n} for n in times]))
+    equal([user.values(f"resent --last {count}") for count in (1, 3, 7)], [[0], [5, 6, 0], [1, 2, 3, 4, 5, 6, 0]])
+
+
 def copy_has_the_same_bytes(user: User) -> None:
     user.create("odd", "odd-copy", options="--partitions 2")
     odd = [b"", b"null", b"{\n}", b'{"a": "\\u00f6"}', b"\0\0\0\7", b"\x08\x01", b"\xff\xfe\x1b[2J", b"\x81\xa1a\xcd\0\1", b"\0\0\0\1\1x"]
@@ -84,4 +91,4 @@ def records_that_vanish_meanwhile_fail_the_export(user: User) -> None:
 
 CHECKS = [options_select_records_in_the_order_of_time, copy_has_the_same_bytes, csv_has_every_field_and_no_formula,
           follower_reads_a_new_partition, records_that_vanish_meanwhile_fail_the_export, csv_keeps_numbers_and_texts_apart,
-          several_topics_name_their_records]
+          several_topics_name_their_records, old_record_at_its_end_does_not_hide_a_partition]

@@ -2,7 +2,7 @@
 
 use super::error::{InputError, SearchError};
 use super::filter::{Filter, Pasted, TooCostly};
-use super::plan::{HITS_BYTES_MAX, Searched, Window};
+use super::plan::{HITS_BYTES_MAX, PendingHit, Searched, Window};
 use super::query::Query;
 use crate::display::{Decoder, Fingerprints, Format, Hit, Mask, RawRecord};
 use crate::value::Audience;
@@ -101,24 +101,27 @@ impl Pass<'_> {
         let mut taken = VecDeque::new();
         for record in batch.records().take_while(|record| record.offset < window.offsets.end).map(RawRecord::from) {
             searched.edge = searched.edge.filter(|_| window.is_backwards).or(Some(record.timestamp));
+            let merge_time = searched.time_max.map_or(record.timestamp, |time| time.max(record.timestamp));
+            searched.time_max = Some(merge_time);
             if self.takes(&record) {
-                taken.push_back(record);
+                taken.push_back((record, merge_time));
             }
         }
         let (mut hits, mut weight) = (VecDeque::new(), 0);
         // The hits that come first in the order of the search are kept.
         let earlier = std::mem::take(&mut searched.hits);
-        let new = |record: RawRecord<'_>| self.decoder.hit(&record);
-        let ordered: &mut dyn Iterator<Item = Hit> = match window.is_backwards {
+        let new =
+            |(record, merge_time): (RawRecord<'_>, i64)| PendingHit { hit: self.decoder.hit(&record), merge_time };
+        let ordered: &mut dyn Iterator<Item = PendingHit> = match window.is_backwards {
             true => &mut taken.into_iter().rev().map(new).chain(earlier.into_iter().rev()),
             false => &mut earlier.into_iter().chain(taken.into_iter().map(new)),
         };
-        for hit in ordered {
-            weight += hit.weight();
+        for pending in ordered {
+            weight += pending.hit.weight();
             if window.is_backwards {
-                hits.push_front(hit)
+                hits.push_front(pending)
             } else {
-                hits.push_back(hit)
+                hits.push_back(pending)
             }
             if hits.len() >= window.hits_max || weight >= HITS_BYTES_MAX {
                 searched.is_cut = true;

@@ -7,6 +7,9 @@
 //! ```
 //! An offset leaves `left` only when its window was read whole. So a search that is continued from [`Plan::rest`]
 //! neither misses nor repeats a record.
+//!
+//! Timestamps need not grow along a log: a record that is sent again keeps its old one. At the end of a partition, such a record
+//! would hide all before it from a search for the newest. So a hit is merged by the highest timestamp up to it in its window.
 
 use super::cursor::Cursor;
 use crate::display::Hit;
@@ -36,6 +39,14 @@ pub(super) struct Plan {
     weight: usize,
 }
 
+/// A hit that has not been merged yet.
+#[derive(Debug)]
+pub(super) struct PendingHit {
+    pub(super) hit: Hit,
+    /// The highest timestamp from the start of its window up to the hit.
+    pub(super) merge_time: i64,
+}
+
 struct Partition {
     number: i32,
     /// The offsets that were not searched.
@@ -48,7 +59,7 @@ struct Partition {
     /// The time of the record that was searched last. None before the first window.
     edge: Option<i64>,
     /// Hits that wait until no other partition can have one that comes before them.
-    pending: VecDeque<Hit>,
+    pending: VecDeque<PendingHit>,
 }
 
 /// What to read next.
@@ -68,11 +79,13 @@ pub(super) struct Searched {
     pub(super) reached: i64,
     pub(super) bytes: usize,
     /// The hits in the order of the log.
-    pub(super) hits: VecDeque<Hit>,
+    pub(super) hits: VecDeque<PendingHit>,
     /// Whether there may be further hits, which lie beyond `hits` in the direction of the search.
     pub(super) is_cut: bool,
     /// The time of the last record in the direction of the search.
     pub(super) edge: Option<i64>,
+    /// The highest timestamp of its records.
+    pub(super) time_max: Option<i64>,
     /// Whether it took so long that the next window should be smaller.
     pub(super) is_slow: bool,
 }
@@ -112,7 +125,7 @@ impl Plan {
         while self.hits.len() < self.hits_max && !self.is_full() {
             let at = self.foremost(|partition| !partition.left.is_empty() || !partition.pending.is_empty())?;
             match self.partitions[at].pending.pop_front() {
-                Some(hit) => self.hits.push(hit),
+                Some(pending) => self.hits.push(pending.hit),
                 None => return Some(self.window(&self.partitions[at])),
             }
         }
@@ -132,7 +145,7 @@ impl Plan {
 
     /// The partition with the highest rank is read first.
     fn rank(&self, partition: &Partition) -> (i64, bool, i32) {
-        let time = partition.pending.front().map(|hit| hit.timestamp).or(partition.edge);
+        let time = partition.pending.front().map(|pending| pending.merge_time).or(partition.edge);
         let time = time.map_or(i64::MAX, |time| if self.is_backwards { time } else { time.saturating_neg() });
         (time, !partition.pending.is_empty(), -partition.number)
     }
@@ -170,13 +183,14 @@ impl Plan {
             return;
         }
         partition.edge = searched.edge.or(partition.edge).or(Some(if self.is_backwards { i64::MAX } else { i64::MIN }));
-        self.weight += searched.hits.iter().map(Hit::weight).sum::<usize>();
+        self.weight += searched.hits.iter().map(|pending| pending.hit.weight()).sum::<usize>();
         if self.is_backwards {
-            partition.left.end = searched.hits.front().filter(|_| searched.is_cut).map_or(start, |hit| hit.offset);
+            partition.left.end =
+                searched.hits.front().filter(|_| searched.is_cut).map_or(start, |first| first.hit.offset);
             partition.pending.extend(searched.hits.into_iter().rev());
         } else {
             let last = searched.hits.back().filter(|_| searched.is_cut);
-            partition.left.start = last.map_or(searched.reached.min(end), |hit| hit.offset + 1);
+            partition.left.start = last.map_or(searched.reached.min(end), |last| last.hit.offset + 1);
             partition.pending.extend(searched.hits);
         }
     }
@@ -200,7 +214,7 @@ impl Plan {
     pub(super) fn finish(mut self) -> (Vec<Hit>, Cursor) {
         while self.hits.len() < self.hits_max {
             let Some(at) = self.foremost(|partition| !partition.pending.is_empty()) else { break };
-            self.hits.extend(self.partitions[at].pending.pop_front());
+            self.hits.extend(self.partitions[at].pending.pop_front().map(|pending| pending.hit));
         }
         let rest = self.rest();
         (self.hits, rest)
@@ -208,8 +222,8 @@ impl Plan {
 
     fn rest(&self) -> Cursor {
         let rest = |Partition { number, left, pending, .. }: &Partition| match pending.front() {
-            Some(hit) if self.is_backwards => (*number, left.start.min(hit.offset)..hit.offset + 1),
-            Some(hit) => (*number, hit.offset..left.end),
+            Some(PendingHit { hit, .. }) if self.is_backwards => (*number, left.start.min(hit.offset)..hit.offset + 1),
+            Some(PendingHit { hit, .. }) => (*number, hit.offset..left.end),
             None => (*number, left.clone()),
         };
         Cursor(self.partitions.iter().map(rest).filter(|(_, range)| !range.is_empty()).collect())

@@ -1,4 +1,4 @@
-use super::{Plan, Searched, Window};
+use super::{PendingHit, Plan, Searched, Window};
 use crate::Cursor;
 use crate::display::{Body, Hit, Shown};
 use proptest::prelude::{any, prop, proptest};
@@ -27,8 +27,9 @@ fn read(logs: &Logs, window: &Window, segment: i64) -> Searched {
     let is_cut = offsets.len() > window.hits_max;
     offsets.truncate(window.hits_max);
     offsets.sort_unstable();
-    let hits = offsets.into_iter().map(|at| hit(window.partition, at)).collect();
-    Searched { reached, bytes: 1000, hits, is_cut, edge, is_slow: false }
+    let hits = offsets.into_iter().map(|at| hit(window.partition, at));
+    let hits = hits.map(|hit| PendingHit { merge_time: hit.timestamp, hit }).collect();
+    Searched { reached, bytes: 1000, hits, is_cut, edge, ..Searched::default() }
 }
 
 /// Searches to the end in runs of at most `hits_max` hits, each stopped after `windows_max` windows that made progress.
