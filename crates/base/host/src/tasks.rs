@@ -107,6 +107,11 @@ pub trait Tasks: Send + Sync {
         None
     }
 
+    /// Returns whether time jumps ahead whenever these tasks wait. Work on any other thread would then seem to hang.
+    fn has_virtual_time(&self) -> bool {
+        false
+    }
+
     /// Ends at `deadline`.
     fn sleep_until(&self, deadline: Monotonic) -> BoxFuture<'static, ()>;
 

@@ -72,9 +72,12 @@ impl Drop for Abort {
     }
 }
 
-/// Returns a host with threads of its own, which start with its first task.
+/// Returns a host with threads of its own, which start with its first task. A simulated host gets none.
 #[must_use]
 pub fn threads_on_first_use(parent: &Host, threads: usize) -> Host {
+    if parent.tasks.has_virtual_time() {
+        return parent.clone();
+    }
     Host {
         tasks: Arc::new(OnFirstUse { parent: parent.tasks.clone(), threads, own: OnceLock::new() }),
         ..parent.clone()

@@ -35,6 +35,10 @@ impl Tasks for SimTasks {
         Arc::new(Spawned { exec: Arc::clone(&self.exec), id })
     }
 
+    fn has_virtual_time(&self) -> bool {
+        true
+    }
+
     fn sleep_until(&self, deadline: Monotonic) -> BoxFuture<'static, ()> {
         Box::pin(Sleep::new(Arc::clone(&self.exec), self.clock.clone(), deadline))
     }
