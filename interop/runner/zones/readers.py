@@ -87,6 +87,9 @@ class ZonedReaders:
 
     def check_near(self) -> None:
         self.cluster.map_subnets()
+        # A fetch that began before the change is still served by the leader. These records end all such fetches.
+        self.cluster.produce(TOPIC, ({"value": b"", "partition": number} for number in range(PARTITIONS)))
+        self.catch_up()
         before = self.read_bytes()
         self.write_burst()
         self.catch_up()
