@@ -2,7 +2,7 @@
 
 use ottla_client::admin::{Configs, LogOffsets, TopicDescription};
 use ottla_client::consume::ReadRange;
-use ottla_client::{At, Client, Record, Topic, TopicPartition, Wait};
+use ottla_client::{At, Client, Record, RequestError, Topic, TopicPartition, Wait};
 use ottla_connector::{Done, Fault, Properties};
 use ottla_host::Host;
 use ottla_wire::ErrorCode;
@@ -13,8 +13,10 @@ use tokio::sync::watch;
 
 const FETCH_BYTES: i32 = 4 << 20;
 
-/// The time between two fetches while a transaction is open.
-const OPEN_PAUSE: Duration = Duration::from_millis(50);
+/// The time between two requests while a transaction is open, or a topic is unknown.
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+/// Brokers learn of a new topic one after the other, so a topic counts as missing only after this time.
+const UNKNOWN_TOPIC_MAX: Duration = Duration::from_secs(3);
 
 /// The most bytes of a request, unless the worker sets `producer.max.request.size`.
 pub(super) const REQUEST_BYTES_MAX: u32 = 16 << 20;
@@ -97,14 +99,27 @@ impl ViewCluster {
 
     /// Returns None for each topic that does not exist.
     pub(super) fn describe(&self, topics: &[&str]) -> Done<Vec<Option<TopicDescription>>> {
+        self.until_known(|| self.describe_once(topics), |found| found.iter().all(Option::is_some))
+    }
+
+    /// Like [`ViewCluster::describe`], but also returns None for a topic that one broker does not know yet.
+    pub(super) fn describe_once(&self, topics: &[&str]) -> Done<Vec<Option<TopicDescription>>> {
         let described = self
             .stop
             .wait(self.consuming.admin().describe(Vec::from_iter(topics.iter().map(|it| Topic::named(*it)))))?;
-        let known = |topic: Result<_, ottla_client::RequestError>| match topic {
-            Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => Ok(None),
-            other => Ok(Some(other?)),
-        };
-        described.into_iter().map(known).collect()
+        described.into_iter().map(|topic| Ok(if is_unknown(&topic) { None } else { Some(topic?) })).collect()
+    }
+
+    fn until_known<T>(&self, request: impl Fn() -> Done<T>, is_known: impl Fn(&T) -> bool) -> Done<T> {
+        let host = self.consuming.host();
+        let deadline = host.clock.monotonic() + UNKNOWN_TOPIC_MAX;
+        loop {
+            let response = request()?;
+            if is_known(&response) || host.clock.monotonic() >= deadline {
+                return Ok(response);
+            }
+            host.sleep(RETRY_PAUSE).wait();
+        }
     }
 
     /// Returns no settings if the login may not see them.
@@ -126,7 +141,8 @@ impl ViewCluster {
     }
 
     pub(super) fn offsets(&self, wanted: LogOffsets) -> Done<BTreeMap<TopicPartition, i64>> {
-        let found = self.stop.wait(self.consuming.admin().describe(wanted))?;
+        let request = || self.stop.wait(self.consuming.admin().describe(wanted.clone()));
+        let found = self.until_known(request, |found| !found.values().any(is_unknown))?;
         found.into_iter().map(|(place, found)| Ok((place, found?.map_or(0, |found| found.offset)))).collect()
     }
 
@@ -155,13 +171,40 @@ impl ViewCluster {
                     .try_for_each(|record| take(&record))?;
             }
             if std::mem::replace(&mut offsets.start, reached) == reached {
-                self.consuming.host().sleep(OPEN_PAUSE).wait();
+                self.consuming.host().sleep(RETRY_PAUSE).wait();
             }
         }
         Ok(())
     }
 }
 
+fn is_unknown<T>(result: &Result<T, RequestError>) -> bool {
+    result.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))
+}
+
 pub(super) fn places_of(topic: &TopicDescription) -> Vec<TopicPartition> {
     topic.partitions.iter().map(|it| TopicPartition::new(&topic.name, it.partition)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ErrorCode, Properties, StopSignal, Topic, TopicPartition, ViewCluster, Wait, watch};
+    use ottla_testing::{ApiKey, Broker};
+
+    #[test]
+    fn topic_that_a_broker_does_not_know_yet_is_not_missing() {
+        let runtime = ottla_host::Runtime::start(1).unwrap();
+        let broker = runtime.block_on(Broker::start());
+        let server = |role| (format!("{role}.bootstrap.servers"), broker.address().to_owned());
+        let settings = Properties::from(["consumer", "producer", "admin"].map(server));
+        let (_running, stopped) = watch::channel(());
+        let cluster = ViewCluster::connect(&runtime.host(), "view", &settings, StopSignal(stopped)).unwrap();
+        cluster.administering.admin().create(Topic::named("new").partitions(1)).wait().unwrap();
+        let lag = || broker.answer(ApiKey::Metadata, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+        lag().times(3);
+        assert!(cluster.describe(&["new"]).unwrap()[0].is_some());
+        lag().times(5);
+        assert_eq!(Vec::from_iter(cluster.logs(&[TopicPartition::new("new", 0)]).unwrap().into_values()), [0..0]);
+        assert!(cluster.describe(&["absent"]).unwrap()[0].is_none());
+    }
 }

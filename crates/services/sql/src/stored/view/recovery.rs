@@ -89,10 +89,10 @@ impl ViewRecovery<'_> {
 
     fn own_topics(&self, changelog: &TopicPartition) -> Done<OwnTopics> {
         let name = &self.view.target.topic;
-        let mut found = self.cluster.describe(&[name, &changelog.topic])?.into_iter();
         let missing = || Fault::stuck(format!("the topic {name} does not exist; restore it, or REFRESH the view"));
-        let result = found.next().flatten().ok_or_else(missing)?;
-        let log = found.next().flatten().map_or_else(|| self.create_changelog(&changelog.topic, &result), Ok)?;
+        let result = self.cluster.describe(&[name])?.pop().flatten().ok_or_else(missing)?;
+        let log = self.cluster.describe_once(&[&changelog.topic])?.pop().flatten();
+        let log = log.map_or_else(|| self.create_changelog(&changelog.topic, &result), Ok)?;
         let mut logs = self.cluster.logs(&[places_of(&result), vec![changelog.clone()]].concat())?;
         let offsets = logs.remove(changelog).unwrap_or_default();
         if offsets.start > 0 {
