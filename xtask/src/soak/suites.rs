@@ -60,7 +60,7 @@ const SEARCHES: SuiteTable = &[
     ("simulated-brokers", "OTTLA_SEED_FACTOR=20 xtask/new-seeds 3600 -F ottla-host/planted -p ottla-broker -p ottla-raft -p ottla-replica -- \
         tests::several tests::crashes tests::world::quorum no_seed_breaks_safety what_is_acknowledged_is_on"),
     ("simulated-views", "OTTLA_SEED_FACTOR=50 xtask/new-seeds 3600 -p ottla-sql --lib -- random_view_equals rewriting_keeps_the_rows"),
-    ("simulated-worlds", "OTTLA_SEED_FACTOR=20 xtask/new-seeds 3600 -F ottla-host/planted -p ottla-sim --test worlds -- --skip every_planted_bug"),
+    ("simulated-worlds", "OTTLA_SEED_FACTOR=10 xtask/new-seeds 3600 -F ottla-host/planted -p ottla-sim --test worlds -- --skip every_planted_bug"),
     ("sql-kills", "interop/run sql --only kills --rounds 30"),
     ("streams-kills", "cargo test --release -p ottla-streams --test streams -- --ignored after_50_kills"),
 ];

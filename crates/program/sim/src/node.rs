@@ -156,6 +156,8 @@ impl Node {
         if let Some(running) = running {
             running.tasks.end();
         }
+        // Only a clean stop breaks the cycles among a broker's parts. They would keep the files of each seed in memory.
+        self.machine.disk.discard();
     }
 
     /// Starts a process again, on the disk as the crash has left it. A node that is up is killed first.

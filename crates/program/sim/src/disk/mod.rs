@@ -19,7 +19,7 @@ pub(crate) use cache::on_dedicated_thread;
 use content::Capture;
 use fault::Operation;
 use file::SimFile;
-use names::Node;
+use names::{Names, Node};
 use ottla_host::BoxFuture;
 use ottla_host::clock::Clock;
 use ottla_host::disk::{DirLock, Disk, Entry, File, Open, Space, Stat};
@@ -90,6 +90,13 @@ impl SimDisk {
     #[must_use]
     pub fn is_down(&self) -> bool {
         self.world.lock().is_down
+    }
+
+    /// Frees all files. Each later operation fails.
+    pub(crate) fn discard(&self) {
+        let mut world = self.world.lock();
+        world.is_down = true;
+        world.names = Names::new();
     }
 
     pub(crate) fn last_crash(&self) -> Option<Crash> {
