@@ -1,6 +1,7 @@
 """Which records `ottla consume` prints, and how."""
 import base64
 import csv
+import time
 from subprocess import PIPE
 
 from ..expect import contains, equal
@@ -23,10 +24,20 @@ def options_select_records_in_the_order_of_time(user: User) -> None:
 
 
 def old_record_at_its_end_does_not_hide_a_partition(user: User) -> None:
-    user.create("resent", options="--partitions 2")
-    for partition, times in enumerate([[2, 4, 6, 0], [1, 3, 5]]):
-        user.run(f"ottla produce resent --format records --partition {partition}", json_lines([{"timestamp": START_MS + n, "value": n} for n in times]))
-    equal([user.values(f"resent --last {count}") for count in (1, 3, 7)], [[0], [5, 6, 0], [1, 2, 3, 4, 5, 6, 0]])
+    _write_times(user, "resent", [2, 4, 6, 0], [1, 3, 5])
+    equal([[value["n"] for value in user.values(f"resent --last {count}")] for count in (1, 3, 7)], [[0], [5, 6, 0], [1, 2, 3, 4, 5, 6, 0]])
+
+
+def record_from_the_future_does_not_hide_other_partitions(user: User) -> None:
+    _write_times(user, "early", [1, int(time.time() * 1000) + 1_800_000 - START_MS, 2, 3], [4, 5])
+    equal(user.values("early --last 2"), [{"n": 4}, {"n": 5}])
+
+
+def _write_times(user: User, topic: str, *partitions: list[int]) -> None:
+    user.create(topic, options=f"--partitions {len(partitions)}")
+    for partition, times in enumerate(partitions):
+        records = [{"timestamp": START_MS + n, "value": {"n": n}} for n in times]
+        user.run(f"ottla produce {topic} --format records --partition {partition}", json_lines(records))
 
 
 def copy_has_the_same_bytes(user: User) -> None:
@@ -91,4 +102,5 @@ def records_that_vanish_meanwhile_fail_the_export(user: User) -> None:
 
 CHECKS = [options_select_records_in_the_order_of_time, copy_has_the_same_bytes, csv_has_every_field_and_no_formula,
           follower_reads_a_new_partition, records_that_vanish_meanwhile_fail_the_export, csv_keeps_numbers_and_texts_apart,
-          several_topics_name_their_records, old_record_at_its_end_does_not_hide_a_partition]
+          several_topics_name_their_records, old_record_at_its_end_does_not_hide_a_partition,
+          record_from_the_future_does_not_hide_other_partitions]

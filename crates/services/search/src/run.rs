@@ -292,7 +292,8 @@ impl Turn<'_> {
             return (Searched { reached, bytes, ..Searched::default() }, None);
         }
         let window = window.clone();
-        let work = move |pass: &mut Pass<'_>| (pass.search(&window, fetched.clone()), pass.remark.take());
+        let now_ms = clock.wall().0;
+        let work = move |pass: &mut Pass<'_>| (pass.search(&window, fetched.clone(), now_ms), pass.remark.take());
         let (mut searched, mut remark) = self.pass(matcher, work).await.unwrap_or_default();
         if searched.reached <= offsets.start {
             let (first, last) = (offsets.start, offsets.end - 1);

@@ -82,11 +82,11 @@ impl Pass<'_> {
     }
 
     /// Searches a window.
-    pub(super) fn search(&mut self, window: &Window, fetched: RangeRecords) -> Searched {
+    pub(super) fn search(&mut self, window: &Window, fetched: RangeRecords, now_ms: i64) -> Searched {
         let mut searched = Searched { reached: fetched.reached, bytes: fetched.bytes, ..Searched::default() };
         for batch in fetched {
             match batch {
-                Ok(batch) => self.search_batch(window, &batch, &mut searched),
+                Ok(batch) => self.search_batch(window, &batch, now_ms, &mut searched),
                 Err(error) => searched.reached = self.pass_over(window, &error),
             }
             if searched.is_cut && !window.is_backwards {
@@ -97,12 +97,12 @@ impl Pass<'_> {
     }
 
     /// Only those records are decoded for display that the plan can use.
-    fn search_batch(&mut self, window: &Window, batch: &Batch, searched: &mut Searched) {
+    fn search_batch(&mut self, window: &Window, batch: &Batch, now_ms: i64, searched: &mut Searched) {
         let mut taken = VecDeque::new();
         for record in batch.records().take_while(|record| record.offset < window.offsets.end).map(RawRecord::from) {
             searched.edge = searched.edge.filter(|_| window.is_backwards).or(Some(record.timestamp));
             let merge_time = searched.time_max.map_or(record.timestamp, |time| time.max(record.timestamp));
-            searched.time_max = Some(merge_time);
+            searched.time_max = searched.time_max.max(Some(record.timestamp).filter(|time| *time <= now_ms));
             if self.takes(&record) {
                 taken.push_back((record, merge_time));
             }

@@ -9,7 +9,8 @@
 //! neither misses nor repeats a record.
 //!
 //! Timestamps need not grow along a log: a record that is sent again keeps its old one. At the end of a partition, such a record
-//! would hide all before it from a search for the newest. So a hit is merged by the highest timestamp up to it in its window.
+//! would hide all before it from a search for the newest. A record was written after those before it, so a hit is merged by the highest
+//! timestamp up to it in its window. A timestamp in the future proves nothing about later records, and counts only for its own.
 
 use super::cursor::Cursor;
 use crate::display::Hit;
@@ -84,7 +85,7 @@ pub(super) struct Searched {
     pub(super) is_cut: bool,
     /// The time of the last record in the direction of the search.
     pub(super) edge: Option<i64>,
-    /// The highest timestamp of its records.
+    /// The highest timestamp of its records that is not in the future.
     pub(super) time_max: Option<i64>,
     /// Whether it took so long that the next window should be smaller.
     pub(super) is_slow: bool,
