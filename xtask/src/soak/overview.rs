@@ -23,11 +23,11 @@ pub(super) fn overview_table(suites: &[SoakSuite], results: &LatestResults) -> S
     let passed = Vec::from_iter(suites.iter().filter_map(current).filter(|result| result.has_passed));
     let later = passed.iter().filter(|result| result.commit != *commit).count();
     let failed = match names(Some(false)) {
-        names if names.is_empty() => "none failed".to_owned(),
-        names => format!("{} failed: {}", names.len(), names.join(", ")),
+        names if names.is_empty() => "No latest run has failed".to_owned(),
+        names => format!("The latest run has failed for {}", names.join(", ")),
     };
     let outcomes = format!(
-        "Of {}, {} passed on that commit, {later} on later ones, and {failed}",
+        "Of {}, {} passed on that commit, and {later} on later commits with fixes or on other builds. {failed}",
         suites.len(),
         passed.len() - later
     );
@@ -44,7 +44,7 @@ fn search_rows(passed: &[&SuiteResult]) -> impl Iterator<Item = (&'static str, S
     let [seeds, inputs, bugs] = [sum(|it| it.seeds), sum(|it| it.fuzz_inputs), sum(|it| it.caught_bugs)];
     let hours = sum(|it| it.simulated_ms) / 3_600_000;
     [
-        (seeds, "new seeds", format!("{}, with {} simulated hours", grouped(seeds), grouped(hours))),
+        (seeds, "new seeds", format!("{} runs, with {} simulated hours", grouped(seeds), grouped(hours))),
         (inputs, "fuzzing", format!("{} inputs for {} targets", grouped(inputs), sum(|it| it.fuzz_targets))),
         (bugs, "planted bugs", format!("{bugs} were searched for and caught")),
     ]

@@ -108,8 +108,8 @@ fn overview_counts_nothing_from_before_the_commit_with_the_most_results() {
 
     for row in [
         "| commit | two |",
-        "| suites | Of 6, 2 passed on that commit, 1 on later ones, and 1 failed: `broken` |",
-        "| new seeds | 2, with 2 simulated hours |",
+        "| suites | Of 6, 2 passed on that commit, and 1 on later commits with fixes or on other builds. The latest run has failed for `broken` |",
+        "| new seeds | 2 runs, with 2 simulated hours |",
         "| fuzzing | 1,234 inputs for 2 targets |",
         "| planted bugs | 2 were searched for and caught |",
         "| not run on this code | `old`, `new`",

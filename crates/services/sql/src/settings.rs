@@ -69,7 +69,7 @@ pub(crate) const SUM_TYPE: Setting = Setting::new("sum.type", Kind::String, "wid
     .doc("With `wide`, a stored `SUM` of `INT` is a `BIGINT`, and one of `DECIMAL` has 38 digits. With `argument`, it has the type of its argument, as in ksqlDB. That is the default if the result has a schema already, or the format `KAFKA`. Set `wide` before `OR REPLACE` to widen a query.");
 pub(crate) const TIME_HEADER: Setting = Setting::new("time.header", Kind::String, "auto")
     .valid(Valid::OneOf(&["auto", "text"]))
-    .doc("With `text`, the header `__ottla.time` is always ASCII. With `auto`, it is binary only where the manual's page on upgrading says so.");
+    .doc("With `text`, the header `__ottla.time` is always ASCII. With `auto`, it stays binary between two stored queries that have always exchanged it that way.");
 pub(crate) const KEY_FORMAT: Setting = Setting::new("ksql.persistence.default.format.key", Kind::String, "KAFKA")
     .valid(FORMATS)
     .doc("Key format of a declaration that names none.");
