@@ -26,8 +26,6 @@ const MESSAGE_BYTES_MAX: u32 = 8 * 1024 * 1024;
 pub struct DiskLog {
     dir: Arc<LogDir>,
     log: Log,
-    /// Segments and epoch when the small files and the directory were last synced: only a change needs it again.
-    settled: Option<(usize, Option<LeaderEpoch>)>,
     /// Removed segments whose files go a while later.
     doomed: Vec<PendingDeletion>,
 }
@@ -82,15 +80,11 @@ impl DiskLog {
         if log.topic_id().is_none() {
             log.assign_topic_id(Uuid::METADATA_TOPIC).map_err(failed)?;
         }
-        Ok(DiskLog { dir: Arc::clone(dir), log, settled: None, doomed: Vec::new() })
+        Ok(DiskLog { dir: Arc::clone(dir), log, doomed: Vec::new() })
     }
 
     fn now(&self) -> WallClock {
         self.dir.host().clock.wall()
-    }
-
-    fn shape(&self) -> (usize, Option<LeaderEpoch>) {
-        (self.log.view().segment_count(), self.log.view().latest_epoch())
     }
 
     /// Takes back what of a group was written when not all of it was.
@@ -186,7 +180,6 @@ impl MetadataLog for DiskLog {
     fn truncate(&mut self, to: Offset) -> Result<(), LogError> {
         self.dir.check_headroom(Claim::Quorum).map_err(|error| unchanged("truncate", &error))?;
         let now = self.now();
-        self.settled = None;
         self.log.truncate_to(to, now).map_err(|error| failed("truncate", &error))?;
         Ok(())
     }
@@ -213,14 +206,7 @@ impl MetadataLog for DiskLog {
             Ok(flush) => flush,
             Err(error) => return Box::pin(async move { Err(unchanged("flush", &error)) }),
         };
-        let Some(mut flush) = flush else { return Box::pin(async move { Ok(end) }) };
-        let shape = self.shape();
-        if self.settled == Some(shape) {
-            // Only the active segment has changed; its file comes first.
-            flush.files.truncate(1);
-            flush.dirs.clear();
-        }
-        self.settled = Some(shape);
+        let Some(flush) = flush else { return Box::pin(async move { Ok(end) }) };
         let dir = Arc::clone(&self.dir);
         Box::pin(async move {
             let through = flush.through;
@@ -254,7 +240,6 @@ impl MetadataLog for DiskLog {
     fn restart_at(&mut self, snapshot: OffsetAndEpoch) -> Result<(), LogError> {
         self.dir.check_headroom(Claim::Quorum).map_err(|error| unchanged("empty the log", &error))?;
         let now = self.now();
-        self.settled = None;
         self.log.truncate_fully(snapshot.offset, now).map_err(|error| failed("empty the log", &error))
     }
 
@@ -269,3 +254,6 @@ impl MetadataLog for DiskLog {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests;
