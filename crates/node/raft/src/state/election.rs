@@ -62,7 +62,8 @@ impl State {
             Role::Unattached(Unattached { leader, voted, .. })
             | Role::Prospective(Prospective { leader, voted, .. }) => match (vote.pre_vote, voted) {
                 (true, _) => complete,
-                (false, Some(voted)) => voted.admits(&vote.candidate),
+                // A power loss may have shortened the log of the candidate since it got this vote.
+                (false, Some(voted)) => voted.admits(&vote.candidate) && complete,
                 (false, None) => leader.is_none() && complete,
             },
             // Who hears from a leader does not help to unseat it.

@@ -24,7 +24,7 @@ use ids::{Endpoint, ReplicaKey, Voter, VoterHistory, VoterSet, recoveries_before
 use ottla_host::{CollectTree, Monotonic};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use peers::{Peers, Timing};
-use role::{Ballots, Candidate, Follower, Leader, Prospective, Resigned, Role, Unattached};
+use role::{Ballots, Follower, Leader, Prospective, Resigned, Role, Unattached};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -80,6 +80,9 @@ pub struct State {
 impl State {
     /// Takes up where the replica left off. A replica that led is resigned first: what it had not flushed may be lost,
     /// and it must not vote again in its epoch. An only voter leads at once.
+    ///
+    /// A candidate does not resume its election. Its log may have lost the unflushed records for which it got votes, and
+    /// Kafka's voters repeat a vote without comparing the logs again.
     #[must_use]
     pub fn start(start: Start, now: Monotonic, out: &mut Vec<Effect>) -> State {
         let Start { me, timing, election, log, voters, own, bootstrap, jitter } = start;
@@ -107,7 +110,7 @@ impl State {
         };
         let (epoch, role) = state.first_role(election.unwrap_or_default(), now);
         state.enter(epoch, role, out);
-        if state.voters.last().is_only(&state.me) && !matches!(state.role, Role::Candidate(_)) {
+        if state.voters.last().is_only(&state.me) {
             state.become_prospective(now, out);
         }
         state.settle_election(now, out);
@@ -124,10 +127,6 @@ impl State {
             (Some(leader), _) if leader == self.me.id => Role::Resigned(Resigned {
                 unacknowledged: self.other_voters().collect_tree(),
                 successors: Vec::new(),
-                election: now + self.election_timeout(),
-            }),
-            (None, Some(voted)) if voted.admits(&self.me) && self.may_stand() => Role::Candidate(Candidate {
-                ballots: Ballots::with_own(&self.me, self.voters.last()),
                 election: now + self.election_timeout(),
             }),
             (Some(leader), voted) if self.is_reachable(leader) => self.follower(leader, voted, now),
@@ -256,13 +255,14 @@ impl State {
         self.election().leader
     }
 
-    /// Where a node listens: as it told, else as the voter set says.
+    /// Where a node listens: as it told, else as the voter set says. A leader whose removal is pending is not in that set,
+    /// and must still tell the voters its own endpoints.
     #[must_use]
     pub fn endpoints(&self, of: BrokerId) -> &[Endpoint] {
         match (self.told.get(&of), self.voters.last().get(of)) {
             (Some(told), _) => told,
             (None, Some(voter)) => &voter.endpoints,
-            (None, None) => &[],
+            (None, None) => self.own.as_ref().filter(|own| own.key.id == of).map_or(&[], |own| &own.endpoints),
         }
     }
 

@@ -40,6 +40,8 @@ struct Truth {
     snapshots: usize,
     /// Voter changes that were committed.
     voters_changed: usize,
+    /// The voters of the nodes whose whole log was committed, by the end of that log.
+    voters: BTreeMap<Offset, Vec<BrokerId>>,
     /// How far each node has followed.
     followed: BTreeMap<BrokerId, Offset>,
 }
@@ -243,6 +245,17 @@ impl World {
         }
     }
 
+    fn equal_logs_have_equal_voters(&self) {
+        for (id, quorum) in &self.ways.lock().unwrap().up {
+            let QuorumStatus { high_watermark, end, voters, .. } = quorum.status();
+            if high_watermark == Some(end) {
+                let voters = Vec::from_iter(voters.ids());
+                let mut truth = self.truth.lock().unwrap();
+                assert_eq!(*truth.voters.entry(end).or_insert(voters.clone()), voters, "node {id} at {end}");
+            }
+        }
+    }
+
     async fn disturb(&mut self) {
         if self.voting == Voting::Dynamic && self.random.coin() {
             self.change_voters();
@@ -368,6 +381,7 @@ fn play(seed: u64, voting: Voting) -> Met {
             }
             let pause = world.random.below(1_500);
             world.sim.sleep(Duration::from_millis(pause)).await;
+            world.equal_logs_have_equal_voters();
             world.disturb().await;
         }
         world.heal().await;
@@ -442,20 +456,20 @@ fn another_leads_soon_after_the_process_of_the_leader_has_ended() {
     assert!(times[times.len() - 1] < Duration::from_millis(1_000), "{times:?}");
 }
 
-/// Whether one of the seeds from `first` on stumbles over the bug. Rare ones begin shortly before the first that does.
-fn is_caught(bug: Bug, voting: Voting, first: u64) -> bool {
+/// Returns whether one of the first seeds stumbles over the bug.
+fn is_caught(bug: Bug, voting: Voting) -> bool {
     let _planted = planted::plant(bug);
-    let caught = (first..1_000).find(|seed| std::panic::catch_unwind(|| play(*seed, voting)).is_err());
+    let caught = (0..1_000).find(|seed| std::panic::catch_unwind(|| play(*seed, voting)).is_err());
     println!("{bug:?} is caught by seed {caught:?}");
     caught.is_some()
 }
 
 #[test]
 fn fetches_that_promise_what_is_not_flushed_are_caught() {
-    assert!(is_caught(Bug::EarlyFetch, Voting::Static, 0));
+    assert!(is_caught(Bug::EarlyFetch, Voting::Static));
 }
 
 #[test]
 fn voters_that_a_truncation_does_not_take_back_are_caught() {
-    assert!(is_caught(Bug::KeptVoters, Voting::Dynamic, 110));
+    assert!(is_caught(Bug::KeptVoters, Voting::Dynamic));
 }

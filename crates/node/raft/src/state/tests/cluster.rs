@@ -95,6 +95,8 @@ struct World {
     parted: BTreeSet<usize>,
     leaders: BTreeMap<LeaderEpoch, usize>,
     committed: Vec<Entry>,
+    /// The epoch in which each of those entries was committed.
+    commit_epochs: Vec<LeaderEpoch>,
     /// Snapshots fetched and adopted.
     adopted: usize,
     breach: Option<String>,
@@ -152,6 +154,7 @@ impl World {
             parted: BTreeSet::new(),
             leaders: BTreeMap::new(),
             committed: Vec::new(),
+            commit_epochs: Vec::new(),
             adopted: 0,
             breach: None,
         };
@@ -203,7 +206,7 @@ impl World {
                 if let Some(other) = self.leaders.insert(epoch, at).filter(|other| *other != at) {
                     self.fail(format!("nodes {other} and {at} lead epoch {epoch}"));
                 }
-                self.check_complete(at);
+                self.check_complete(at, epoch);
                 events.push(self.append(at, epoch));
             }
             Effect::AppendVoters { .. } => unreachable!("the voters are static"),
@@ -326,17 +329,21 @@ impl World {
                 (known, mine) if known.is_some() && known != mine => {
                     return self.fail(format!("node {at} commits {mine:?} at {offset}, which is {known:?}"));
                 }
-                (None, Some(mine)) => self.committed.push(mine),
+                (None, Some(mine)) => {
+                    self.committed.push(mine);
+                    self.commit_epochs.push(self.nodes[at].state.epoch());
+                }
                 (None, None) => return self.fail(format!("node {at} commits {offset} without having it")),
                 (Some(_), _) => {}
             }
         }
     }
 
-    /// A leader has all that is committed.
-    fn check_complete(&mut self, at: usize) {
+    /// A leader has all that earlier epochs have committed. Late votes can elect it after a later epoch has committed more.
+    fn check_complete(&mut self, at: usize, epoch: LeaderEpoch) {
         let log = &self.nodes[at].log;
-        if self.committed.len() < log.base || !log.entries.starts_with(&self.committed[log.base..]) {
+        let end = self.commit_epochs.iter().rposition(|committed| *committed <= epoch).map_or(0, |last| last + 1);
+        if self.committed.len() < log.base || !log.entries.starts_with(&self.committed[log.base..end.max(log.base)]) {
             self.fail(format!("leader {at} lacks committed records"));
         }
     }

@@ -1,4 +1,5 @@
 mod cluster;
+mod endpoints;
 mod restored;
 mod script;
 mod timers;
