@@ -9,6 +9,7 @@ mod search;
 mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use ottla_host::{CollectTree, Monotonic};
 use ottla_wire::Uuid;
@@ -106,10 +107,11 @@ impl Surveys {
         }
     }
 
-    /// Records the high watermark of a response. A replica that has lost committed records reports one above its log end.
-    pub fn note_committed(&mut self, broker: BrokerId, question: &Question, watermark: Offset) {
+    /// Records the log start and the high watermark of a response. A replica that has lost committed records reports a
+    /// watermark above its log end.
+    pub fn note_committed(&mut self, broker: BrokerId, question: &Question, committed: Range<Offset>) {
         if let Some(survey) = self.open.get_mut(&(question.topic_id, question.index)) {
-            survey.note_committed(broker, watermark);
+            survey.note_committed(broker, committed);
         }
     }
 

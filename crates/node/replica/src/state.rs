@@ -40,6 +40,8 @@ pub struct Moment {
     pub eligible: Arc<Eligible>,
     /// Whether the disk of this replica takes the records of producers.
     pub has_room: bool,
+    /// The start of this replica's log.
+    pub log_start: Offset,
 }
 
 /// What the controller has decided about a partition.
@@ -107,8 +109,6 @@ pub struct FollowerFetch {
     pub log_start: Offset,
     /// When it fetched.
     pub at: Monotonic,
-    /// Start of the leader's log then.
-    pub leader_start: Offset,
     /// End of the leader's log then.
     pub leader_end: Offset,
 }

@@ -83,6 +83,7 @@ impl World {
         match words[..] {
             ["as-kafka-left-it", topic, isr, elr, last] => return self.leave(topic, (isr, elr, last)),
             ["feature", name, level] => return self.set_feature(name, level),
+            ["expired", broker, start] => return self.logs.expire(broker, start),
             ["holds", broker, ref log @ ..] => return self.logs.set(broker, log),
             ["survey"] => return self.survey(),
             ["elect", "unclean", ref rest @ ..] => return self.elect_unclean(partition_choice(rest)),

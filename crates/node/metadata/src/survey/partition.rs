@@ -1,5 +1,6 @@
 //! The survey of one partition: which replicas it waits for, for how long, and which one wins.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -56,8 +57,8 @@ pub(super) struct Survey {
     partition_epoch: i32,
     cause: Cause,
     ends_at: Option<Monotonic>,
-    /// The high watermark that the last leader has reported.
-    committed: Offset,
+    /// The log start and the high watermark that the last leader has reported.
+    committed: Range<Offset>,
     /// The replicas of registered brokers, in order of preference.
     replicas: Vec<Replica>,
     /// The replicas that a recovery of the quorum expects back, the most trusted first. Without a recovery, all replicas.
@@ -94,7 +95,7 @@ impl Survey {
             partition_epoch: partition.partition_epoch,
             cause,
             ends_at: wait.map(|wait| now + wait),
-            committed: Offset(0),
+            committed: Offset(0)..Offset(0),
             replicas: Vec::new(),
             candidates: Vec::new(),
         }
@@ -127,7 +128,7 @@ impl Survey {
         let is_awaited = |replica: &&Replica| match self.finding(replica) {
             Finding::Silent => true,
             Finding::Absent => self.cause != Cause::Requested && self.candidates.contains(&replica.id.0),
-            Finding::Diverged(_) | Finding::Empty | Finding::Holds(_) => false,
+            Finding::Diverged(_) | Finding::Outdated(_) | Finding::Empty | Finding::Holds(_) => false,
         };
         self.replicas.iter().filter(is_awaited).map(|replica| replica.id)
     }
@@ -140,13 +141,13 @@ impl Survey {
     /// would remove them after an election.
     fn lacks_committed(&self) -> bool {
         let has_them =
-            |replica: &Replica| matches!(self.finding(replica), Finding::Holds(log) if log.end >= self.committed);
-        self.committed > Offset(0) && !self.replicas.iter().any(has_them)
+            |replica: &Replica| matches!(self.finding(replica), Finding::Holds(log) if log.end >= self.committed.end);
+        !self.committed.is_empty() && !self.replicas.iter().any(has_them)
     }
 
-    pub(super) fn note_committed(&mut self, broker: BrokerId, watermark: Offset) {
+    pub(super) fn note_committed(&mut self, broker: BrokerId, committed: Range<Offset>) {
         if self.cause == Cause::LastLeader(broker) {
-            self.committed = self.committed.max(watermark);
+            self.committed = self.committed.start.max(committed.start)..self.committed.end.max(committed.end);
         }
     }
 
@@ -197,6 +198,9 @@ impl Survey {
             return Finding::Silent;
         }
         let Some(end) = replica.search.end() else { return Finding::Empty };
+        if end.end < self.committed.start {
+            return Finding::Outdated(end);
+        }
         match self.must_contain(replica) {
             None => Finding::Holds(end),
             Some(last) if replica.contains == Some((last, true)) => Finding::Holds(end),

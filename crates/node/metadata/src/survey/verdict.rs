@@ -17,6 +17,8 @@ pub(super) enum Finding {
     Absent,
     /// Its log has a newer epoch than the last leader's, and other records.
     Diverged(LogEnd),
+    /// The last leader has deleted all its records and more, so even an empty log is newer.
+    Outdated(LogEnd),
     Empty,
     /// Its broker serves but did not respond. Its log cannot be worse than an empty one.
     Silent,
@@ -68,6 +70,9 @@ impl fmt::Display for Finding {
             Finding::Absent => write!(f, "is not available"),
             Finding::Diverged(LogEnd { epoch, end }) => {
                 write!(f, "ends at offset {end} in leader epoch {epoch} but does not continue the last leader's log")
+            }
+            Finding::Outdated(LogEnd { end, .. }) => {
+                write!(f, "ends at offset {end}, before the last leader's log starts")
             }
             Finding::Empty => write!(f, "has an empty log"),
             Finding::Silent => write!(f, "did not respond in time"),

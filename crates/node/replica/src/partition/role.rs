@@ -210,7 +210,6 @@ impl Partition {
             offset: at.end,
             log_start: at.start,
             at: now,
-            leader_start: self.view.start(),
             leader_end: self.view.end(),
         };
         if self.reports.fetched(epoch, fetch) { Ok(()) } else { Err(NotFollower::Unassigned) }
@@ -298,6 +297,7 @@ impl Partition {
             now: self.clock.monotonic(),
             eligible: self.context.eligible(),
             has_room: !self.view.log_dir().lacks_room(),
+            log_start: self.view.start(),
         }
     }
 

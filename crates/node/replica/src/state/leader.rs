@@ -30,8 +30,6 @@ struct Progress {
     broker_epoch: Option<i64>,
     /// Start of its log; -1 until it has fetched in this epoch.
     log_start: Offset,
-    /// At its last fetch it had removed everything that the leader had removed by then.
-    is_trimmed: bool,
     /// When it last held everything that the leader had.
     caught_up_at: Option<Monotonic>,
     /// When it last fetched, and the leader's end then.
@@ -49,7 +47,6 @@ impl Progress {
             end: Offset(-1),
             broker_epoch: None,
             log_start: Offset(-1),
-            is_trimmed: false,
             caught_up_at: in_sync_since,
             fetched_at: None,
             end_at_fetch: Offset(i64::MAX),
@@ -196,10 +193,10 @@ impl Leader {
         self.isr.len() < self.min_insync && self.isr.union(&self.proposed).count() < self.min_insync
     }
 
-    /// Least log start among the followers that are alive: no one of them has a record before it. `i64::MAX` without any.
+    /// Least log start among the followers that are alive or may be in the ISR: no one of them has a record before it. `i64::MAX` without any.
     #[must_use]
     pub fn followers_start(&self, moment: &Moment) -> Offset {
-        let alive = self.followers.iter().filter(|(id, _)| moment.eligible.contains_key(id));
+        let alive = self.followers.iter().filter(|(id, _)| moment.eligible.contains_key(id) || self.is_member(**id));
         alive.map(|(_, progress)| progress.log_start).min().unwrap_or(Offset(i64::MAX))
     }
 
@@ -325,7 +322,6 @@ impl Leader {
         progress.is_stuck &= fetch.offset == progress.end && fetch.offset < fetch.leader_end;
         progress.end = fetch.offset;
         progress.log_start = fetch.log_start;
-        progress.is_trimmed = fetch.log_start >= fetch.leader_start;
         progress.broker_epoch = Some(fetch.broker_epoch);
         progress.fetched_at = Some(fetch.at);
         progress.end_at_fetch = fetch.leader_end;
@@ -366,7 +362,8 @@ impl Leader {
         let joins = |(id, progress): &(&BrokerId, &Progress)| {
             let is_fetching =
                 progress.end >= self.end || (self.is_recent(progress.fetched_at, moment.now) && !progress.is_stuck);
-            progress.end >= least && progress.is_trimmed && is_fetching && self.may_join(**id, progress, moment)
+            let is_trimmed = progress.log_start >= moment.log_start;
+            progress.end >= least && is_trimmed && is_fetching && self.may_join(**id, progress, moment)
         };
         let mut wider = self.isr.clone();
         wider.extend(self.followers.iter().filter(joins).map(|(id, _)| *id));

@@ -74,7 +74,6 @@ impl Scene {
                 offset: offset(words, "at"),
                 log_start: words.number("start").map_or(Offset(0), Offset),
                 at: self.now,
-                leader_start: words.number("leader_start").map_or(Offset(0), Offset),
                 leader_end: self.end,
             }),
             "look" => Event::Tick,
@@ -91,7 +90,8 @@ impl Scene {
 
     fn run(&mut self, words: &Words<'_>) -> Vec<String> {
         let mut out = Vec::new();
-        let moment = Moment { now: self.now, eligible: self.eligible.clone(), has_room: true };
+        let log_start = words.number("leader_start").map_or(Offset(0), Offset);
+        let moment = Moment { now: self.now, eligible: self.eligible.clone(), has_room: true, log_start };
         match (words.verb, self.event(words)) {
             (_, Some(event)) => self.replica.step(&moment, event, &mut out),
             ("grow", None) => {

@@ -1,9 +1,10 @@
 //! A broker with its replica: the log, what it knows of the metadata, whom it copies, and who copies from it.
 
 use super::log::{Entry, Log};
+use ottla_host::Monotonic;
 use ottla_metadata::survey::LogEnd;
 use ottla_replica::fetch::{Effect, Fetcher, Found, Request, Want, leader_finds};
-use ottla_replica::state::{Eligible, Replica};
+use ottla_replica::state::{Eligible, Moment, Replica};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use std::collections::BTreeMap;
@@ -117,6 +118,10 @@ impl Broker {
             .ok_or(ErrorCode::UNKNOWN_LEADER_EPOCH)?;
         let found = self.log.epochs().end_of(epoch, self.log.end());
         Ok(found.map(|found| LogEnd { epoch: found.epoch, end: found.end }))
+    }
+
+    pub(super) fn moment(&self, now: Monotonic) -> Moment {
+        Moment { now, has_room: true, eligible: self.eligible.clone(), log_start: self.log.start() }
     }
 
     /// Takes in what a follower wants by now; None if the session is not known.

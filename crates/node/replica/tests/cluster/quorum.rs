@@ -11,7 +11,7 @@ use ottla_metadata::image::{NodeEndpoint, Partition};
 use ottla_metadata::survey::{self, LogEnd, Surveys};
 use ottla_metadata::{BrokerConfig, Image, MetadataVersion};
 use ottla_replica::state::{Eligible, IsrOutcome, Proposal};
-use ottla_wire::ids::{BrokerId, LeaderEpoch, PartitionIndex};
+use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
 use ottla_wire::{ErrorCode, Uuid};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -175,12 +175,14 @@ impl Quorum {
     pub(super) fn survey(
         &mut self,
         id: BrokerId,
+        log_start: Offset,
         respond: impl Fn(LeaderEpoch, LeaderEpoch) -> Result<Option<LogEnd>, ErrorCode>,
     ) -> bool {
         self.surveys.follow(&self.controller, &self.images.last().unwrap().1, self.now);
         while let Some(question) = self.surveys.questions(id).pop()
             && let Ok(found) = respond(question.current_epoch, question.epoch)
         {
+            self.surveys.note_committed(id, &question, log_start..log_start);
             self.surveys.answer(id, &question, found);
         }
         let verdicts = self.surveys.conclude(self.now);

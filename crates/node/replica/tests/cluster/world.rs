@@ -10,9 +10,7 @@ use ottla_host::planted::{self, Bug};
 use ottla_metadata::image::{NO_LEADER, Partition};
 use ottla_replica::fetch::common_end;
 use ottla_replica::fetch::{Effect as FetchEffect, Event as FetchEvent, Found, PartitionId, Request, SessionError};
-use ottla_replica::state::{
-    Assignment, Effect, Ends, Event, FollowerFetch, IsrOutcome, Moment, Proposal, Replica, Role,
-};
+use ottla_replica::state::{Assignment, Effect, Ends, Event, FollowerFetch, IsrOutcome, Proposal, Replica, Role};
 use ottla_sim::{Met, Random};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
 use ottla_wire::{ErrorCode, Uuid};
@@ -382,10 +380,10 @@ impl World {
     fn count(&mut self, id: BrokerId) {
         let (end, now) = (self.ends(id).counted, self.now);
         let broker = self.broker(id);
-        let eligible = broker.eligible.clone();
+        let moment = broker.moment(now);
         let Some(replica) = &mut broker.replica else { return };
         let mut out = Vec::new();
-        replica.counted(end, || Moment { now, has_room: true, eligible }, &mut out);
+        replica.counted(end, || moment, &mut out);
         self.carry_out(id, out);
     }
 
@@ -396,7 +394,7 @@ impl World {
     fn step(&mut self, id: BrokerId, event: Event) {
         let now = self.now;
         let broker = self.broker(id);
-        let moment = Moment { now, has_room: true, eligible: broker.eligible.clone() };
+        let moment = broker.moment(now);
         let mut out = Vec::new();
         let what = self.is_told.then(|| format!("{event:?}"));
         let Some(replica) = &mut self.broker(id).replica else { return };
@@ -431,7 +429,7 @@ impl World {
     fn answer_deletions(&mut self, id: BrokerId) {
         let now = self.now;
         let broker = self.broker(id);
-        let moment = Moment { now, has_room: true, eligible: broker.eligible.clone() };
+        let moment = broker.moment(now);
         let leader = broker.replica.as_ref().and_then(Replica::leader);
         let low = leader.map(|leader| leader.followers_start(&moment).min(broker.log.start()));
         let deletions = std::mem::take(&mut broker.deletions);
@@ -553,9 +551,9 @@ impl World {
                 answer.found = Found::Error(code);
                 return Ok(Some(answer));
             }
-            let (leader_start, leader_end) = (broker.log.start(), broker.log.end());
+            let leader_end = broker.log.end();
             let (offset, log_start) = (want.at.end, want.at.start);
-            let fetch = FollowerFetch { follower, broker_epoch, offset, log_start, at, leader_start, leader_end };
+            let fetch = FollowerFetch { follower, broker_epoch, offset, log_start, at, leader_end };
             self.step(id, Event::Fetched(fetch));
         } else {
             self.meet(if matches!(answer.found, Found::Diverging(_)) { "diverging epoch" } else { "fetch refused" });

@@ -112,7 +112,7 @@ async fn exchange(
     for topic in &response.responses {
         for data in &topic.partitions {
             let Some(question) = asked.get(&(topic.topic_id, data.partition_index)) else { continue };
-            surveys.note_committed(broker, question, Offset(data.high_watermark));
+            surveys.note_committed(broker, question, Offset(data.log_start_offset)..Offset(data.high_watermark));
             match found(data) {
                 Ok(found) => surveys.answer(broker, question, found),
                 Err(code) => refusal = Some(code),

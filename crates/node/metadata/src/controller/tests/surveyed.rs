@@ -11,16 +11,25 @@ use crate::survey::{self, LogEnd, Surveys, Verdict};
 
 /// The ends of the leader epochs in every log of a broker; None if it does not respond. Other brokers have empty logs.
 #[derive(Default)]
-pub(super) struct Logs(BTreeMap<BrokerId, Option<Vec<LogEnd>>>);
+pub(super) struct Logs {
+    ends: BTreeMap<BrokerId, Option<Vec<LogEnd>>>,
+    starts: BTreeMap<BrokerId, Offset>,
+}
 
 impl Logs {
+    /// Lets all records before an offset be deleted, so that the log is empty.
+    pub(super) fn expire(&mut self, broker: &str, start: &str) -> String {
+        self.starts.insert(BrokerId(broker.parse().unwrap()), Offset(start.parse().unwrap()));
+        self.set(broker, &[])
+    }
+
     /// `epoch:end` for each epoch, or `silent`.
     pub(super) fn set(&mut self, broker: &str, words: &[&str]) -> String {
         let end = |word: &&str| {
             let (epoch, end) = word.split_once(':')?;
             Some(LogEnd { epoch: LeaderEpoch(epoch.parse().unwrap()), end: Offset(end.parse().unwrap()) })
         };
-        self.0.insert(BrokerId(broker.parse().unwrap()), words.iter().map(end).collect());
+        self.ends.insert(BrokerId(broker.parse().unwrap()), words.iter().map(end).collect());
         String::new()
     }
 
@@ -28,8 +37,10 @@ impl Logs {
         // The log of the last leader decides what the others are asked in the second pass.
         for _ in 0..2 {
             for broker in surveys.awaited() {
-                let Some(log) = self.0.get(&broker).cloned().unwrap_or(Some(Vec::new())) else { continue };
+                let Some(log) = self.ends.get(&broker).cloned().unwrap_or(Some(Vec::new())) else { continue };
                 while let Some(question) = surveys.questions(broker).pop() {
+                    let start = self.starts.get(&broker).copied().unwrap_or_default();
+                    surveys.note_committed(broker, &question, start..start);
                     surveys.answer(broker, &question, end_of(&log, question.epoch));
                 }
             }

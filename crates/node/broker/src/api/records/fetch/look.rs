@@ -173,14 +173,13 @@ impl Look {
             self.preferred = Some(replica);
             return Ok(false);
         }
-        if spec.offset == i64::MAX
-            && spec.last_fetched_epoch >= 0
-            && let Some(watermark) = partition.lost_watermark()
-        {
-            // The controller surveys the logs for an election, and must learn that this one has lost committed records.
+        if spec.offset == i64::MAX && spec.last_fetched_epoch >= 0 {
+            // The controller surveys the logs for an election. It must learn whether this one has lost committed records, and
+            // where it starts, also if it is empty and the response is an error.
+            let watermark = partition.lost_watermark().map_or(self.told.watermark, |lost| lost.0);
             let found = divergence(partition, spec);
             let look = found.map_or_else(Look::failed, |diverging| Look { diverging, ..Look::failed(ErrorCode::NONE) });
-            *self = Look { told: Told { watermark: watermark.0, ..self.told }, ..look };
+            *self = Look { told: Told { watermark, ..self.told }, ..look };
             return Ok(false);
         }
         // A throttled follower adopts the high watermark too, so it has to learn first that its log diverges.
