@@ -2,6 +2,7 @@
 
 use super::Log;
 use super::active::Active;
+use crate::Flush;
 use crate::dir::PendingDeletion;
 use crate::dir::checkpoint::{CLEANER, HIGH_WATERMARK, LOG_START, RECOVERY_POINT};
 use crate::dir::journal::Kind;
@@ -9,8 +10,8 @@ use crate::dir::names::{DELETED, FileKind};
 use crate::epochs::Epochs;
 use crate::producers::{Producers, Refusal};
 use crate::segment::{Segment, Tip};
-use ottla_host::WallClock;
 use ottla_host::planted::{self, Bug};
+use ottla_host::{File, WallClock};
 use ottla_wire::ids::Offset;
 use std::io;
 use std::path::PathBuf;
@@ -134,7 +135,7 @@ impl Log {
         self.view.truncated(end);
         self.remove_segments(dropped)?;
         if last.size() > 0 && !planted::active(Bug::SkippedTruncate) {
-            last.log_file(self.home())?.set_len(position)?;
+            self.shorten_file(last.log_file(self.home())?, position)?;
         }
         last.close_files();
         let active = self.reload_segment(last.base(), position, now)?;
@@ -142,6 +143,18 @@ impl Log {
         self.install(before, active);
         self.journal_change(Kind::Cut, last.base(), position);
         Ok(())
+    }
+
+    /// Shortens a segment's file, and syncs it if it loses bytes. A power loss could otherwise bring the old batches back in front
+    /// of later ones. Their offsets and leader epochs would fit, so no recovery and no leader would notice.
+    pub(super) fn shorten_file(&self, file: Arc<dyn File>, len: u64) -> io::Result<()> {
+        let loses_bytes = file.len()? > len;
+        file.set_len(len)?;
+        if !loses_bytes {
+            return Ok(());
+        }
+        let flush = Flush { through: Offset(0), files: vec![file], dirs: Vec::new(), entries: None };
+        self.home().log_dir().sync_now(&flush).map_err(io::Error::other)
     }
 
     /// Publishes the segments in `before` followed by the active segment, and the resulting log end.

@@ -123,7 +123,7 @@ impl Log {
         // After a failed sync, the kernel may wrongly consider the file length written. Setting the length again makes
         // the next sync write it.
         if (good < size || device.is_some()) && kept_end.is_none() {
-            cached.set_len(good)?;
+            self.shorten_file(cached.clone(), good)?;
         }
         Ok(Loaded { active, is_damaged: good < size && end == WalkEnd::Damage, kept_end })
     }
