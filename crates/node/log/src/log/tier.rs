@@ -91,7 +91,7 @@ impl Log {
         // From now on, a clean shutdown has to write the newest snapshot.
         self.has_snapshot = true;
         let path = self.home().file_path(closed.end.0, FileKind::Snapshot);
-        self.home().disk().replace(&path, &closed.producer_snapshot, false)
+        self.home().disk().replace(&path, &closed.producer_snapshot, true)
     }
 
     /// Removes the segments that are over a local limit and copied, or below the log start. If the active segment is the
@@ -126,7 +126,7 @@ impl Log {
             tracing::warn!(partition = %self.view.name(), %error, "segment not closed; the next retention check tries again");
         }
         let first_kept = segments[count].base;
-        self.keep_producers_from(first_kept);
+        self.keep_border_snapshot(count, first_kept)?;
         self.sync_border(first_kept)?;
         tracing::info!(partition = %self.view.name(), count, local_start = %first_kept, "local segments deleted");
         self.drop_segments(count, now)
@@ -139,6 +139,27 @@ impl Log {
             segment.largest_timestamp = self.view.modified(segment.base.0)?;
         }
         Ok(segments)
+    }
+
+    /// Rebuilds the producer snapshot at `first_kept` from the `count` segments before it, if a recovery has removed it. A later
+    /// snapshot is no substitute, because the next recovery may remove that one too. It would then find markers without their
+    /// transactions, and readers would get aborted records.
+    fn keep_border_snapshot(&mut self, count: usize, first_kept: Offset) -> io::Result<()> {
+        if !(self.has_snapshot || self.producers.iter().len() > 0) || self.view.stored_snapshot(first_kept.0)?.is_some()
+        {
+            return Ok(());
+        }
+        let producers = self.view.replay_producers(&self.view.segments()[..count])?;
+        self.has_snapshot = true;
+        let path = self.home().file_path(first_kept.0, FileKind::Snapshot);
+        match self.home().disk().replace(&path, &snapshot::write(&producers), true) {
+            // The disk may be full, and then the deletion is what makes room.
+            Err(error) if producers.iter().all(|(_, producer)| producer.open_transaction.is_none()) => {
+                tracing::warn!(partition = %self.view.name(), %error, "producer snapshot not written");
+                Ok(())
+            }
+            written => written,
+        }
     }
 
     /// Syncs what a start needs if the segment at `first_kept` is the first one. It writes no bytes, so it works on a full

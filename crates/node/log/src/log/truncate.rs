@@ -260,7 +260,7 @@ impl Log {
     /// Removes the first `count` segments from the log. Their files get the suffix `.deleted`, and the caller removes
     /// them after `file.delete.delay.ms`. The log start stays: records between it and the first remaining segment are
     /// in the tier. A caller that deletes them raises the log start first, and every caller has called
-    /// [`Log::keep_producers_from`].
+    /// [`Log::keep_producers_from`] or has written the snapshot itself.
     pub(super) fn drop_segments(&mut self, count: usize, now: WallClock) -> io::Result<PendingDeletion> {
         let segments = self.view.segments();
         let (dropped, kept) = segments.split_at(count.min(segments.len()));

@@ -160,6 +160,23 @@ fn no_crash_after_local_retention_loses_log_start_epochs_or_producers() {
     }
 }
 
+#[test]
+fn local_retention_after_a_recovery_leaves_the_next_recovery_its_open_transactions() {
+    let world = World::new(tiered());
+    let mut log = with_producers(&world);
+    let second = bases(&log)[1];
+    for _ in 0..2 {
+        // The checkpoint has no recovery point, so a power loss makes the start remove the snapshots of all local segments.
+        sync_closed(&mut log);
+        drop(log);
+        world.disk.crash(Crash::Power);
+        world.disk.restart();
+        log = world.open();
+        assert_eq!(log.view().stable(log.view().end()), Offset(5));
+        offload(&mut log, second);
+    }
+}
+
 fn cases() -> impl Iterator<Item = (u64, bool, Crash)> {
     (0..24).map(|seed| (seed, seed % 2 == 1, if seed < 4 { Crash::Process } else { Crash::Power }))
 }
