@@ -40,16 +40,6 @@ pub(super) struct Loaded {
     pub(super) kept_end: Option<i64>,
 }
 
-/// Why a scan stopped before the end of the file.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum WalkEnd {
-    /// The bytes are not a valid batch, or the batch does not belong there.
-    Damage,
-    /// The batch overlaps the next segment. It was truncated, but the truncation was not synced, and the next segment
-    /// was created afterwards.
-    NextSegment,
-}
-
 /// Contents of a segment's index files, and the position where the scan must begin.
 struct Indexed {
     tail: Tail,
@@ -98,7 +88,7 @@ impl Log {
             return self.load_segment(stored, check, now);
         }
         let mut only_time = indexed.only_time;
-        let (good, end) = self.walk((&mut active, &mut only_time), file, (indexed.from, stored), check)?;
+        let good = self.walk((&mut active, &mut only_time), file, (indexed.from, stored), check)?;
         if only_time.is_some() {
             drop_indexes(&segment, home)?;
         }
@@ -125,7 +115,7 @@ impl Log {
         if (good < size || device.is_some()) && kept_end.is_none() {
             self.shorten_file(cached.clone(), good)?;
         }
-        Ok(Loaded { active, is_damaged: good < size && end == WalkEnd::Damage, kept_end })
+        Ok(Loaded { active, is_damaged: good < size, kept_end })
     }
 
     /// Like `load_segment`, for a segment that is known to end at a batch boundary.
@@ -135,29 +125,24 @@ impl Log {
     }
 
     /// Scans the batches from position `from`, adds them to the indexes and publishes the end. Returns the position
-    /// after the last valid batch, and why the scan stopped if that is not the end of the file.
+    /// after the last valid batch.
     fn walk(
         &self,
         (active, only_time): (&mut Active, &mut Option<TimeEntry>),
         file: &dyn File,
         (from, stored): (u64, Stored),
         check: Check,
-    ) -> io::Result<(u64, WalkEnd)> {
+    ) -> io::Result<u64> {
         let interval = u64::from(self.config.index_interval_bytes);
         let mut end = active.segment.base();
         let mut good = from;
-        let mut why = WalkEnd::Damage;
         let mut bytes = Vec::new();
         let room = usize::try_from(stored.size - from).unwrap_or(REPLAY).clamp(HEADER_SIZE, REPLAY);
         let mut scan = Scan::new(file, from, stored.size, vec![0; room]);
         while let Some((position, header)) = scan.next()? {
             let (last_offset, max_timestamp) = (header.last_offset().0, header.max_timestamp());
             let size = header.size();
-            if last_offset >= stored.next_base {
-                why = WalkEnd::NextSegment;
-                break;
-            }
-            let in_order = header.offset().0 >= end && last_offset < i64::MAX;
+            let in_order = header.offset().0 >= end && last_offset < stored.next_base;
             if !in_order || i32::try_from(last_offset - active.segment.base()).is_err() {
                 break;
             }
@@ -183,7 +168,7 @@ impl Log {
         }
         let relative = (end - active.segment.base()) as u32;
         active.segment.publish(Tip { end: relative, size: good as u32 });
-        Ok((good, why))
+        Ok(good)
     }
 }
 
