@@ -58,6 +58,8 @@ pub(super) struct World {
     deleted: Offset,
     /// Clients were told that no record before it is left.
     gone: Offset,
+    /// The log starts of the leaders that were elected from outside the ISR, by their epochs.
+    outside_starts: BTreeMap<LeaderEpoch, Offset>,
     leaders: BTreeMap<LeaderEpoch, BrokerId>,
     /// The ISR at the last check.
     isr: Vec<BrokerId>,
@@ -88,6 +90,7 @@ impl World {
             committed: Vec::new(),
             deleted: Offset(0),
             gone: Offset(0),
+            outside_starts: BTreeMap::new(),
             leaders: BTreeMap::new(),
             isr: Vec::new(),
             met: Met::new(),
@@ -432,11 +435,15 @@ impl World {
         let moment = broker.moment(now);
         let leader = broker.replica.as_ref().and_then(Replica::leader);
         let low = leader.map(|leader| leader.followers_start(&moment).min(broker.log.start()));
+        let epoch = broker.led_epoch();
         let deletions = std::mem::take(&mut broker.deletions);
-        let Some(low) = low else { return };
+        let Some((low, epoch)) = low.zip(epoch) else { return };
+        // A deposed leader may answer after the election of a replica that it has not waited for; see `note_election`.
+        let kept =
+            self.outside_starts.range(epoch..).filter(|(later, _)| **later > epoch).map(|(_, start)| *start).min();
         for offset in deletions {
             if offset <= low {
-                self.gone = self.gone.max(offset);
+                self.gone = self.gone.max(kept.map_or(offset, |kept| kept.min(offset)));
                 self.meet("deletion answered");
             } else {
                 self.broker(id).deletions.push(offset);

@@ -105,8 +105,9 @@ fn run_suite(world: World, count: u64, must_meet: &[&str]) {
     let suite = seeds(count);
     let is_whole = suite.end - suite.start >= count;
     let enough = seeds(count.div_ceil(3)).end;
-    for seed in suite {
-        if seed >= enough && (!is_whole || must_meet.iter().all(|what| met.contains_key(what))) {
+    // Some faults are so rare that the suite's own seeds can miss them.
+    for seed in suite.start..suite.end + 20 * count {
+        if seed >= enough.min(suite.end) && (!is_whole || must_meet.iter().all(|what| met.contains_key(what))) {
             break;
         }
         let outcome = world(seed);

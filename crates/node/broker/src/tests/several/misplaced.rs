@@ -148,7 +148,19 @@ fn a_leader_with_an_empty_disk_gets_all_records_back() {
             format_disk(node, wiped + 1);
             // The others may or may not have noticed.
             sim.sleep(Duration::from_millis(sim.random("pause").below(4_000))).await;
-            start(node, wiped + 1);
+            listen();
+            let (host, config) = (node.host(), config(wiped + 1, &[]));
+            node.spawn("broker", async move {
+                if let Ok(broker) = Broker::start(host, config).await {
+                    broker.failed().await;
+                }
+            });
+            sim.sleep(5 * SECOND).await;
+            // A controller stops if the others still take it for their leader. Its service manager starts it again.
+            if !lines("start this node after the other controllers have elected a leader").is_empty() {
+                node.restart();
+                start(node, wiped + 1);
+            }
             cluster.goes_on(&sim).await;
         });
     }

@@ -84,8 +84,15 @@ impl Cluster {
         start_with(node, id, [&self.settings[..], &[setting]].concat());
     }
 
+    /// After a power loss, a broker serves only when the session of its former process has ended.
     pub(super) async fn connect(&self, id: usize) -> Connection {
-        ask(&self.sim, &self.client, NAMES[id - 1]).await.expect("the broker serves")
+        for _ in 0..10 {
+            if let Some(connection) = ask(&self.sim, &self.client, NAMES[id - 1]).await {
+                return connection;
+            }
+            self.sim.sleep(SECOND).await;
+        }
+        panic!("broker {id} does not serve");
     }
 
     pub(super) async fn call<R: Request>(&self, id: usize, version: i16, request: &R) -> Reply<R::Api> {

@@ -66,7 +66,9 @@ impl World {
                 self.meet("eligible replica elected");
             }
             // As in Kafka, DeleteRecords does not wait for fenced replicas. One that was away still has those records.
-            self.gone = self.gone.min(self.brokers[&fact.leader].log.start());
+            let start = self.brokers[&fact.leader].log.start();
+            self.gone = self.gone.min(start);
+            self.outside_starts.insert(fact.leader_epoch, start);
         }
         for id in fact.isr.as_slice() {
             let broker = self.broker(*id);

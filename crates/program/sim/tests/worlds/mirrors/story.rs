@@ -182,14 +182,11 @@ impl Story {
         self.sim.sleep(2 * SECOND).await;
         former.crash(Crash::Process);
         self.sim.sleep(SECOND).await;
-        for attempt in 0.. {
-            self.look().await;
-            if self.is_copied(PLAIN).await && self.is_copied(TABLE).await {
-                break;
-            }
-            assert!(attempt < 60, "the standby does not catch up: {:#?}", self.standby.reports().await);
-            self.sim.sleep(2 * SECOND).await;
-        }
+        self.until_copied().await;
+        // The killed producer may have a transaction without records. Its marker would reach only the former primary.
+        let fence = async || self.primary.admin.transactional("writer").start().await.ok();
+        self.primary.until("the former producer is fenced", fence).await;
+        self.until_copied().await;
         let commit = async || self.primary.admin.admin().alter(Offsets::of(GROUP).topic(PLAIN, At::Latest)).await.ok();
         self.primary.until("the group commits", commit).await;
         let last = committed(&self.primary).await;
@@ -201,6 +198,17 @@ impl Story {
         let acknowledged = self.ledger.lock().clone();
         assert_eq!(acknowledged.difference(&self.values().await).next(), None, "an acknowledged record is lost");
         self.may_diverge = false;
+    }
+
+    async fn until_copied(&mut self) {
+        for attempt in 0.. {
+            self.look().await;
+            if self.is_copied(PLAIN).await && self.is_copied(TABLE).await {
+                break;
+            }
+            assert!(attempt < 60, "the standby does not catch up: {:#?}", self.standby.reports().await);
+            self.sim.sleep(2 * SECOND).await;
+        }
     }
 
     /// Returns whether no transaction is open, and every replica of the standby has what the primary has.

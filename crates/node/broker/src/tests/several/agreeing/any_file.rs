@@ -86,10 +86,10 @@ impl ReplicaWorld {
         let Some((bytes, path)) = files.get(random.index(files.len().max(1))) else { return };
         let mut positions: Vec<_> = (0..bytes.len()).collect();
         if suffix == ".log" {
-            // No checksum covers the offset of a batch, and a wrong one can look like a gap.
+            // No checksum covers the offset and the leader epoch of a batch. The page on guarantees has the consequences.
             let mut start = 0;
             for (_, batch) in StoredBatches::new(bytes).map_while(Result::ok) {
-                positions.retain(|at| !(start..start + 8).contains(at));
+                positions.retain(|at| !(start..start + 8).contains(at) && !(start + 12..start + 16).contains(at));
                 start += batch.len();
             }
         }

@@ -94,6 +94,8 @@ fn writes_that_wait_for_a_follower_hold_no_memory() {
     holds_unless(Bug::StarvedFollower, async |sim| {
         let scene = Scene::with_little_memory(sim).await;
         let leader = scene.leader().await;
+        // A follower that is not connected yet would wait for its connection timeout after the block.
+        assert_eq!(scene.write(100).await, Some(0));
         let producers = join_all((0..30).map(|_| scene.connect(leader))).await;
         scene.sim.network().block(&scene.nodes[(leader + 1) % NAMES.len()], &scene.nodes[leader]);
         let writes = join_all(producers.iter().map(|producer| scene.write_on(producer, "t", 60_000)));
@@ -104,7 +106,7 @@ fn writes_that_wait_for_a_follower_hold_no_memory() {
         };
         let (mut offsets, ()) = tokio::join!(writes, pause);
         offsets.sort();
-        assert_eq!(offsets, (0..30).map(Some).collect::<Vec<_>>());
+        assert_eq!(offsets, (1..=30).map(Some).collect::<Vec<_>>());
     });
 }
 
