@@ -12,8 +12,8 @@
 //! and a follower joins only at or after that end.
 //!
 //! Records that DeleteRecords has removed do not come back with another leader. The request is answered once every follower
-//! that is alive has fetched with a checkpointed log start behind them ([`Leader::followers_start`]). A broker that is not alive is in no
-//! ISR, and joins one only after it has taken over the log start of the leader.
+//! that is alive or a member has fetched with a checkpointed log start behind them ([`Leader::followers_start`]). Any other follower
+//! joins the ISR only after it has taken over the log start of the leader.
 
 use super::{Assignment, Effect, Ends, FollowerFetch, Intake, IsrOutcome, Moment, Proposal};
 use ottla_host::planted::{self, Bug};

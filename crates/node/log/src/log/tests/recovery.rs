@@ -165,12 +165,13 @@ fn after_a_failed_sync_readers_see_what_the_device_has() {
         let mut log = world.open();
         assert_eq!(log.view().log_dir().last_end(), LastEnd::SyncFailed);
         let end = log.view().end().0;
-        taken_back += u32::from(end == 9);
+        assert_ne!(end, 9, "seed {seed}: the batches that were cut off are back");
+        taken_back += u32::from(end < 11);
         assert_filled(&log, 0, end);
         fill(&mut log, 3);
         assert_filled(&log, 0, end + 30);
     }
-    assert!((1..20).contains(&taken_back), "{taken_back} of 20 devices had the old batches");
+    assert!((1..20).contains(&taken_back), "{taken_back} of 20 devices lacked new batches");
 }
 
 #[test]

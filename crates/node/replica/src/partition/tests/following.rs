@@ -143,11 +143,13 @@ fn records_are_deleted_once_every_living_follower_has_removed_them() {
         assert_eq!(low, Ok(Offset(2)));
         leader.when_free(|log| log.raise_start(Offset(3))).await;
         assert_eq!(leader.low_watermark(), Ok(Offset(2)));
-        // A follower whose broker is fenced is in no ISR: it removes the records before it comes back into one.
+        // A fenced follower is waited for until it has left the ISR. It removes the records before it comes back into one.
         leader.context.set_eligible([(ME, 1)].into());
         leader.look();
+        assert_eq!(leader.low_watermark(), Ok(Offset(2)));
+        leader.assign(&Assignment { partition_epoch: 2, ..assignment(ME, 1, &[ME]) }).await;
         assert_eq!(leader.low_watermark(), Ok(Offset(3)));
-        leader.assign(&assignment(OTHER, 2, &[OTHER])).await;
+        leader.assign(&assignment(OTHER, 3, &[OTHER])).await;
         assert_eq!(leader.deleted(Offset(3)).await, Err(Unavailable::NotLeader));
     });
 }
