@@ -82,7 +82,7 @@ impl LogDir {
     }
 
     /// Syncs a flush and blocks until it is durable. Call it only on the log directory's thread, at startup and
-    /// shutdown.
+    /// shutdown, or for a truncation, which is rare and must be durable before the next append.
     pub fn sync_now(&self, flush: &Flush) -> Result<(), SyncFailed> {
         self.check_online()?;
         let files = flush.files.iter().try_for_each(|file| file.sync());

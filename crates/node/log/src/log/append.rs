@@ -16,6 +16,7 @@ use smallvec::SmallVec;
 use std::io::{self, IoSlice};
 use std::iter::repeat_n;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// Maximum number of batches in one vectored write. Each batch has two parts, so a write stays below IOV_MAX (1024).
 const GROUP_MAX: usize = 256;
@@ -321,14 +322,14 @@ impl Log {
                 Err(error) => break error,
             }
         };
-        self.cut_back(&*file, start);
+        self.cut_back(file, start);
         Err(error)
     }
 
     /// Truncates the file after a partial write. If that fails, the content of the file is unknown, so the log
     /// directory goes offline.
-    fn cut_back(&self, file: &dyn File, len: u64) {
-        if let Err(error) = file.set_len(len) {
+    fn cut_back(&self, file: Arc<dyn File>, len: u64) {
+        if let Err(error) = self.shorten_file(file, len) {
             self.home().log_dir().fail("truncate after a failed append", &error);
         }
     }

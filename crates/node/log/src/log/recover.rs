@@ -258,7 +258,7 @@ impl Log {
         if loaded.active.segment.end() > last.base {
             self.drop_stored(std::slice::from_ref(last))?;
             stored.truncate(stored.len() - 2);
-            stored.push(before);
+            stored.push(Stored { written_end: None, ..before });
         }
         Ok(())
     }
@@ -279,8 +279,7 @@ impl Log {
         for at in 0..count {
             let here = stored[at];
             let is_last = at + 1 == count;
-            // After a power loss, the end of every segment is checked: a recovery point from before a truncation may be
-            // too high.
+            // After a power loss, the end of every segment is checked, because its indexes may be incomplete.
             let is_trusted = matches!(opening.last_end, LastEnd::Clean | LastEnd::Killed);
             if !is_last && is_trusted && self.has_index(here)? {
                 segments.push(Arc::new(Segment::closed(here.base, here.size, here.next_base)));

@@ -1,4 +1,5 @@
-//! Damage found after a clean shutdown. No write was torn then, so the bytes were acknowledged records and are kept.
+//! Damage found after a clean shutdown, or in a closed segment below the recovery point. No write was torn there, so the bytes
+//! were acknowledged records and are kept.
 //!
 //! The damaged segment is closed as it is, and the log continues at its former end, so no offset is used twice. An
 //! empty file `BASE.damaged-SIZE` marks the segment. Without it, a start after a crash would take the damage for a torn
@@ -38,7 +39,9 @@ pub(super) fn protect(
         marked.extend(is_marked.then_some(Offset(segment.base)));
         let is_last = segment.next_base == i64::MAX;
         let is_refetched = is_last && opening.can_refetch;
-        if is_marked || (opening.last_end == LastEnd::Clean && !is_refetched) {
+        // A truncated log accepts no appends until its lowered recovery point is durable, so that point is never too high.
+        let was_synced = segment.next_base <= opening.recovery_point.0;
+        if is_marked || was_synced || (opening.last_end == LastEnd::Clean && !is_refetched) {
             segment.written_end = Some(if is_last { opening.recovery_point.0 } else { segment.next_base });
         }
     }

@@ -71,6 +71,29 @@ fn damaged_segment_without_index_keeps_later_segments() {
 }
 
 #[test]
+fn damaged_segment_below_the_recovery_point_keeps_later_segments_after_a_power_loss() {
+    // An offset that reaches into the next segment, and a wrong checksum.
+    for (at, byte) in [(6, 1), (17, b'X')] {
+        let world = World::new(small());
+        let mut log = world.create();
+        fill(&mut log, 40);
+        flush(&mut log).unwrap();
+        let size = first(&world, "log").len().unwrap();
+        let recovery_point = log.recovery_point();
+        drop(log);
+        again(&world, Crash::Power);
+        write_all_at(&*first(&world, "log"), &[byte], size - batch_size() + at).unwrap();
+
+        let dir = world.dir();
+        let opening = Opening { recovery_point, ..Opening::of(&dir, &name()) };
+        let log = Log::open(&dir, (&name(), "t-0"), opening, Arc::new(small()), NOW).unwrap();
+
+        assert_eq!(log.view().size(), 40 * batch_size());
+        assert_filled(&log, 200, 400);
+    }
+}
+
+#[test]
 fn damaged_log_with_unknown_end_is_not_opened() {
     let world = damaged(LogConfig::default(), 10, (16, b'X'));
     world.disk.remove_file(&Path::new("/d").join(RECOVERY_POINT)).unwrap();
