@@ -10,7 +10,7 @@ use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
 
 use super::search::{LogEnd, Search};
 use super::verdict::{Finding, Verdict};
-use crate::controller::{Winner, can_lead};
+use crate::controller::{Winner, can_lead, last_leader};
 use crate::image::{Image, Partition, Topic};
 
 /// Longest wait for replicas if the operator has put availability before records.
@@ -57,6 +57,8 @@ pub(super) struct Survey {
     partition_epoch: i32,
     cause: Cause,
     ends_at: Option<Monotonic>,
+    /// Known only if no replica is in sync or eligible.
+    last_leader: Option<BrokerId>,
     /// The log start and the high watermark that the last leader has reported.
     committed: Range<Offset>,
     /// The replicas of registered brokers, in order of preference.
@@ -95,6 +97,7 @@ impl Survey {
             partition_epoch: partition.partition_epoch,
             cause,
             ends_at: wait.map(|wait| now + wait),
+            last_leader: last_leader(partition),
             committed: Offset(0)..Offset(0),
             replicas: Vec::new(),
             candidates: Vec::new(),
@@ -103,7 +106,7 @@ impl Survey {
 
     /// Returns whether the responses so far are still valid: no replica has led since.
     pub(super) fn goes_on(&self, partition: &Partition, cause: Cause) -> bool {
-        self.leader_epoch == partition.leader_epoch && self.cause == cause
+        self.leader_epoch == partition.leader_epoch && self.cause == cause && self.last_leader == last_leader(partition)
     }
 
     /// Takes over the replicas. The responses of a broker's former process are forgotten.
@@ -128,7 +131,9 @@ impl Survey {
         let is_awaited = |replica: &&Replica| match self.finding(replica) {
             Finding::Silent => true,
             Finding::Absent => self.cause != Cause::Requested && self.candidates.contains(&replica.id.0),
-            Finding::Diverged(_) | Finding::Outdated(_) | Finding::Empty | Finding::Holds(_) => false,
+            Finding::Diverged(_) | Finding::Outdated(_) | Finding::Empty | Finding::Expired(_) | Finding::Holds(_) => {
+                false
+            }
         };
         self.replicas.iter().filter(is_awaited).map(|replica| replica.id)
     }
@@ -142,11 +147,11 @@ impl Survey {
     fn lacks_committed(&self) -> bool {
         let has_them =
             |replica: &Replica| matches!(self.finding(replica), Finding::Holds(log) if log.end >= self.committed.end);
-        !self.committed.is_empty() && !self.replicas.iter().any(has_them)
+        matches!(self.cause, Cause::LastLeader(_)) && !self.committed.is_empty() && !self.replicas.iter().any(has_them)
     }
 
     pub(super) fn note_committed(&mut self, broker: BrokerId, committed: Range<Offset>) {
-        if self.cause == Cause::LastLeader(broker) {
+        if self.last_leader == Some(broker) {
             self.committed = self.committed.start.max(committed.start)..self.committed.end.max(committed.end);
         }
     }
@@ -197,8 +202,12 @@ impl Survey {
         if replica.search.next().is_some() {
             return Finding::Silent;
         }
-        let Some(end) = replica.search.end() else { return Finding::Empty };
-        if end.end < self.committed.start {
+        // Another replica's log start proves nothing: it may be from before an earlier unclean election.
+        let (start, is_last_leader) = (self.committed.start, self.last_leader == Some(replica.id));
+        let Some(end) = replica.search.end() else {
+            return if is_last_leader && start > Offset(0) { Finding::Expired(start) } else { Finding::Empty };
+        };
+        if !is_last_leader && start > Offset(0) && end.end <= start {
             return Finding::Outdated(end);
         }
         match self.must_contain(replica) {

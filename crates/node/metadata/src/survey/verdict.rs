@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use ottla_wire::Uuid;
-use ottla_wire::ids::{BrokerId, PartitionIndex};
+use ottla_wire::ids::{BrokerId, Offset, PartitionIndex};
 
 use super::search::LogEnd;
 use crate::controller::{Command, ElectionKind, PartitionChoice, Winner, Winners};
@@ -17,11 +17,13 @@ pub(super) enum Finding {
     Absent,
     /// Its log has a newer epoch than the last leader's, and other records.
     Diverged(LogEnd),
-    /// The last leader has deleted all its records and more, so even an empty log is newer.
+    /// The last leader has deleted all its records, so even an empty log is better.
     Outdated(LogEnd),
     Empty,
     /// Its broker serves but did not respond. Its log cannot be worse than an empty one.
     Silent,
+    /// The last leader has deleted all its records, up to this offset. A log that is not known could bring them back.
+    Expired(Offset),
     Holds(LogEnd),
 }
 
@@ -72,10 +74,11 @@ impl fmt::Display for Finding {
                 write!(f, "ends at offset {end} in leader epoch {epoch} but does not continue the last leader's log")
             }
             Finding::Outdated(LogEnd { end, .. }) => {
-                write!(f, "ends at offset {end}, before the last leader's log starts")
+                write!(f, "ends at offset {end} and has only records that the last leader has deleted")
             }
             Finding::Empty => write!(f, "has an empty log"),
             Finding::Silent => write!(f, "did not respond in time"),
+            Finding::Expired(start) => write!(f, "has an empty log that starts at offset {start}"),
             Finding::Holds(LogEnd { epoch, end }) => write!(f, "ends at offset {end} in leader epoch {epoch}"),
         }
     }
