@@ -28,6 +28,13 @@ def old_record_at_its_end_does_not_hide_a_partition(user: User) -> None:
     equal([[value["n"] for value in user.values(f"resent --last {count}")] for count in (1, 3, 7)], [[0], [5, 6, 0], [1, 2, 3, 4, 5, 6, 0]])
 
 
+def old_record_at_any_offset_does_not_hide_those_before_it(user: User) -> None:
+    for old in (83, 84, 85, 88):
+        times = [0 if offset == old else 1000 + offset for offset in range(100)]
+        _write_times(user, f"resent-{old}", times, *[list(range(50))] * 3)
+        equal([value["n"] for value in user.values(f"resent-{old} --last 20")], times[80:])
+
+
 def record_from_the_future_does_not_hide_other_partitions(user: User) -> None:
     _write_times(user, "early", [1, int(time.time() * 1000) + 1_800_000 - START_MS, 2, 3], [4, 5])
     equal(user.values("early --last 2"), [{"n": 4}, {"n": 5}])
@@ -103,4 +110,4 @@ def records_that_vanish_meanwhile_fail_the_export(user: User) -> None:
 CHECKS = [options_select_records_in_the_order_of_time, copy_has_the_same_bytes, csv_has_every_field_and_no_formula,
           follower_reads_a_new_partition, records_that_vanish_meanwhile_fail_the_export, csv_keeps_numbers_and_texts_apart,
           several_topics_name_their_records, old_record_at_its_end_does_not_hide_a_partition,
-          record_from_the_future_does_not_hide_other_partitions]
+          old_record_at_any_offset_does_not_hide_those_before_it, record_from_the_future_does_not_hide_other_partitions]

@@ -100,10 +100,13 @@ impl Pass<'_> {
     fn search_batch(&mut self, window: &Window, batch: &Batch, now_ms: i64, searched: &mut Searched) {
         let mut taken = VecDeque::new();
         for record in batch.records().take_while(|record| record.offset < window.offsets.end).map(RawRecord::from) {
-            searched.edge = searched.edge.filter(|_| window.is_backwards).or(Some(record.timestamp));
             let merge_time = searched.time_max.map_or(record.timestamp, |time| time.max(record.timestamp));
             searched.time_max = searched.time_max.max(Some(record.timestamp).filter(|time| *time <= now_ms));
-            if self.takes(&record) {
+            let is_overlap = record.offset < window.hits_start;
+            if is_overlap || !window.is_backwards || searched.edge.is_none() {
+                searched.edge = Some(merge_time);
+            }
+            if !is_overlap && self.takes(&record) {
                 taken.push_back((record, merge_time));
             }
         }

@@ -11,6 +11,7 @@
 //! Timestamps need not grow along a log: a record that is sent again keeps its old one. At the end of a partition, such a record
 //! would hide all before it from a search for the newest. A record was written after those before it, so a hit is merged by the highest
 //! timestamp up to it in its window. A timestamp in the future proves nothing about later records, and counts only for its own.
+//! The first records of a window have too few predecessors for that, so a search backwards leaves them to its next window.
 
 use super::cursor::Cursor;
 use crate::display::Hit;
@@ -21,6 +22,8 @@ use std::ops::Range;
 mod tests;
 
 const WINDOW_OFFSETS_MIN: i64 = 16;
+/// Windows overlap by a quarter of their offsets, up to this number.
+const OVERLAP_OFFSETS_MAX: i64 = 16;
 const WINDOW_BYTES_MAX: i64 = 4 << 20;
 /// The offsets of the first windows of all partitions together, in a search with a key or a filter.
 const SPARSE_OFFSETS: i64 = 200_000;
@@ -68,6 +71,8 @@ struct Partition {
 pub(super) struct Window {
     pub(super) partition: i32,
     pub(super) offsets: Range<i64>,
+    /// The records before this offset are read only for their timestamps.
+    pub(super) hits_start: i64,
     pub(super) bytes_max: i32,
     pub(super) hits_max: usize,
     pub(super) is_backwards: bool,
@@ -83,7 +88,7 @@ pub(super) struct Searched {
     pub(super) hits: VecDeque<PendingHit>,
     /// Whether there may be further hits, which lie beyond `hits` in the direction of the search.
     pub(super) is_cut: bool,
-    /// The time of the last record in the direction of the search.
+    /// The time from which the search goes on: that of the last record, or in a search backwards that of the overlap.
     pub(super) edge: Option<i64>,
     /// The highest timestamp of its records that is not in the future.
     pub(super) time_max: Option<i64>,
@@ -163,9 +168,12 @@ impl Plan {
         let Range { start, end } = partition.left;
         let size = partition.window.min(end - start);
         let bytes = size * partition.bytes_per_offset * 9 / 8 + partition.slack_bytes;
+        let offsets = if self.is_backwards { end - size..end } else { start..start + size };
+        let overlap = if offsets.start > start { OVERLAP_OFFSETS_MAX.min(size / 4) } else { 0 };
         Window {
             partition: partition.number,
-            offsets: if self.is_backwards { end - size..end } else { start..start + size },
+            hits_start: offsets.start + overlap,
+            offsets,
             bytes_max: i32::try_from(bytes).unwrap_or(i32::MAX),
             hits_max: self.hits_max - self.hits.len(),
             is_backwards: self.is_backwards,
@@ -187,7 +195,7 @@ impl Plan {
         self.weight += searched.hits.iter().map(|pending| pending.hit.weight()).sum::<usize>();
         if self.is_backwards {
             partition.left.end =
-                searched.hits.front().filter(|_| searched.is_cut).map_or(start, |first| first.hit.offset);
+                searched.hits.front().filter(|_| searched.is_cut).map_or(window.hits_start, |first| first.hit.offset);
             partition.pending.extend(searched.hits.into_iter().rev());
         } else {
             let last = searched.hits.back().filter(|_| searched.is_cut);
