@@ -180,9 +180,9 @@ impl Survey {
     pub(super) fn verdict(self) -> Option<Verdict> {
         let rank = |replica: &&Replica| {
             let finding = self.finding(replica);
-            let is_last_leader = self.cause == Cause::LastLeader(replica.id);
             // No log is known to continue that of a silent last leader.
-            (is_last_leader && finding == Finding::Silent, finding, is_last_leader)
+            let is_unrivalled = self.cause == Cause::LastLeader(replica.id) && finding == Finding::Silent;
+            (is_unrivalled, finding, self.last_leader == Some(replica.id))
         };
         let best = self.replicas.iter().rev().max_by_key(rank)?;
         let winner =

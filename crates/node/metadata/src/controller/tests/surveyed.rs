@@ -99,12 +99,12 @@ fn winner_is_not_elected_after_its_broker_has_restarted() {
 #[test]
 fn records_that_the_last_leader_has_deleted_do_not_come_back_with_an_election() {
     for is_unclean in [false, true] {
-        for (other, start) in [("0:40", 40), ("0:40", 100), ("silent", 100)] {
+        for (other, start, log) in [("0:40", 40, ""), ("0:40", 100, ""), ("silent", 100, ""), ("0:40", 30, "0:40")] {
             let mut world = World::new();
             let lines = format!(
                 "feature eligible.leader.replicas.version 1;register 1;register 2;beat 1;beat 2;create a on=0:1,2;\
                  alter topic a unclean.leader.election.enable={is_unclean};register 1 process=11 own;register 2 process=12 own;\
-                 holds 1 {other};expired 2 {start};beat 1;beat 2;survey;wait 30;survey"
+                 holds 1 {other};expired 2 {start};holds 2 {log};beat 1;beat 2;survey;wait 30;survey"
             );
 
             let told: String = lines.split(';').map(|line| world.run(line)).collect();
