@@ -29,9 +29,9 @@ def old_record_at_its_end_does_not_hide_a_partition(user: User) -> None:
 
 
 def old_record_at_any_offset_does_not_hide_those_before_it(user: User) -> None:
-    for old in (83, 84, 85, 88):
+    for old, size in [(84, 0), (85, 0), (88, 0), (96, 20_000)]:
         times = [0 if offset == old else 1000 + offset for offset in range(100)]
-        _write_times(user, f"resent-{old}", times, *[list(range(50))] * 3)
+        _write_times(user, f"resent-{old}", times, *[list(range(50))] * 3, size=size)
         equal([value["n"] for value in user.values(f"resent-{old} --last 20")], times[80:])
 
 
@@ -40,10 +40,10 @@ def record_from_the_future_does_not_hide_other_partitions(user: User) -> None:
     equal(user.values("early --last 2"), [{"n": 4}, {"n": 5}])
 
 
-def _write_times(user: User, topic: str, *partitions: list[int]) -> None:
+def _write_times(user: User, topic: str, *partitions: list[int], size: int = 0) -> None:
     user.create(topic, options=f"--partitions {len(partitions)}")
     for partition, times in enumerate(partitions):
-        records = [{"timestamp": START_MS + n, "value": {"n": n}} for n in times]
+        records = [{"timestamp": START_MS + n, "key": "k" * size, "value": {"n": n}} for n in times]
         user.run(f"ottla produce {topic} --format records --partition {partition}", json_lines(records))
 
 

@@ -102,11 +102,11 @@ impl Pass<'_> {
         for record in batch.records().take_while(|record| record.offset < window.offsets.end).map(RawRecord::from) {
             let merge_time = searched.time_max.map_or(record.timestamp, |time| time.max(record.timestamp));
             searched.time_max = searched.time_max.max(Some(record.timestamp).filter(|time| *time <= now_ms));
-            let is_overlap = record.offset < window.hits_start;
-            if is_overlap || !window.is_backwards || searched.edge.is_none() {
+            // A window of large records overlaps by one, which may be old. An edge that is too high costs only a read.
+            if record.offset <= window.hits_start || !window.is_backwards || searched.edge.is_none() {
                 searched.edge = Some(merge_time);
             }
-            if !is_overlap && self.takes(&record) {
+            if record.offset >= window.hits_start && self.takes(&record) {
                 taken.push_back((record, merge_time));
             }
         }

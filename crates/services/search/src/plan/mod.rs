@@ -88,7 +88,7 @@ pub(super) struct Searched {
     pub(super) hits: VecDeque<PendingHit>,
     /// Whether there may be further hits, which lie beyond `hits` in the direction of the search.
     pub(super) is_cut: bool,
-    /// The time from which the search goes on: that of the last record, or in a search backwards that of the overlap.
+    /// The time from which the search goes on: that of the last record, or in a search backwards that of the first behind the overlap.
     pub(super) edge: Option<i64>,
     /// The highest timestamp of its records that is not in the future.
     pub(super) time_max: Option<i64>,

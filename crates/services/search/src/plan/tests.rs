@@ -22,7 +22,7 @@ fn read(logs: &Logs, window: &Window, segment: i64) -> Searched {
     if window.is_backwards {
         offsets.reverse();
     }
-    let edge = offsets.iter().find(|at| **at < window.hits_start).or(offsets.last());
+    let edge = offsets.iter().find(|at| **at <= window.hits_start).or(offsets.last());
     let edge = edge.map(|at| hit(window.partition, *at).timestamp);
     offsets.retain(|at| *at >= window.hits_start && log[*at as usize] == Some(true));
     let is_cut = offsets.len() > window.hits_max;
