@@ -140,7 +140,7 @@ impl ViewCluster {
         Ok(self.request_bytes_max.min(of_topic).saturating_sub(BATCH_OVERHEAD_BYTES))
     }
 
-    pub(super) fn offsets(&self, wanted: LogOffsets) -> Done<BTreeMap<TopicPartition, i64>> {
+    pub(super) fn offsets(&self, wanted: &LogOffsets) -> Done<BTreeMap<TopicPartition, i64>> {
         let request = || self.stop.wait(self.consuming.admin().describe(wanted.clone()));
         let found = self.until_known(request, |found| !found.values().any(is_unknown))?;
         found.into_iter().map(|(place, found)| Ok((place, found?.map_or(0, |found| found.offset)))).collect()
@@ -148,8 +148,8 @@ impl ViewCluster {
 
     /// Returns the offsets that each partition has. A deposed leader, whose log lacks the newest records, is not believed.
     pub(super) fn logs(&self, places: &[TopicPartition]) -> Done<BTreeMap<TopicPartition, Range<i64>>> {
-        let starts = self.offsets(LogOffsets::of(places.to_vec(), At::Earliest))?;
-        let ends = self.offsets(LogOffsets::of(places.to_vec(), At::Latest).checked())?;
+        let starts = self.offsets(&LogOffsets::of(places.to_vec(), At::Earliest))?;
+        let ends = self.offsets(&LogOffsets::of(places.to_vec(), At::Latest).checked())?;
         Ok(starts.into_iter().zip(ends.into_values()).map(|((place, start), end)| (place, start..end)).collect())
     }
 

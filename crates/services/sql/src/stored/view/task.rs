@@ -93,7 +93,7 @@ impl<'a> ViewTask<'a> {
         let ends = LogOffsets::of(progress.partitions().map(|(place, _)| place), At::Latest);
         let now = cluster.consuming.host().clock.monotonic();
         let mut task = ViewTask {
-            goals: cluster.offsets(if reads_clock { ends } else { ends.committed() })?,
+            goals: cluster.offsets(&if reads_clock { ends } else { ends.committed() })?,
             intervals: [interval, if query.settings.is_set(&COMMIT_INTERVAL) { interval } else { BACKLOG_INTERVAL }],
             cluster,
             query,
