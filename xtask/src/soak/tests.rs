@@ -170,3 +170,14 @@ fn results_are_no_change_of_the_tree() {
     output(&tree.0, "echo 2 > new").unwrap();
     assert!(tree_name(&tree.0).unwrap().starts_with(&format!("{clean}+")));
 }
+
+#[test]
+fn page_of_this_repository_shows_its_results() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let record = SoakRecord::of_lanes(root).unwrap();
+
+    let is_current =
+        fs::read_to_string(root.join(PAGE)).unwrap() == page::results_page(&record.suites, &record.results);
+
+    assert!(is_current, "{PAGE} differs from {RESULTS} or from the suites; run `cargo xtask docs`");
+}
