@@ -91,18 +91,20 @@ async fn revoke(shared: &Arc<Shared>, desk: &Desk, partitions: Partitions, patie
                 None => !shared.state.lock().positions.is_in_hand(&partitions),
             };
             if is_free || desk.losses() != losses {
-                return;
+                return is_free;
             }
             desk.owner.notified().await;
         }
     };
-    let is_late = within(shared.cluster.host(), deadline, released).await.is_none();
+    let is_released = within(shared.cluster.host(), deadline, released).await == Some(true);
     if shared.options.commit_interval.is_some() && desk.losses() == losses {
         commit(shared, Some(&partitions), deadline).await;
     }
     shared.remove(&partitions);
     shared.committing.lock().await.retain(|place, _| !partitions.contains(place));
-    if is_late {
+    // After a timeout or a loss, the application may still work on these partitions. The event of the loss does not name
+    // them, and only an event keeps a transaction from committing that work once the member has joined again.
+    if !is_released {
         shared.tell(Event::Lost(partitions));
     }
 }

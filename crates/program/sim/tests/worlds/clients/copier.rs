@@ -14,7 +14,7 @@ pub(super) async fn copy(world: World, copier: u32, life: u32) {
         let work = client.exactly_once("copiers").topics([ORDERS]).set("auto.offset.reset", "earliest");
         let work = work.set("transaction.timeout.ms", 5_000).set("max.poll.records", 10);
         if let Ok(mut work) = work.set("request.timeout.ms", 2_000).start().await {
-            let error = steps(&world, &mut work, &mut random).await;
+            let error = steps(&world, copier, &mut work, &mut random).await;
             world.sim.tell(|| format!("copier {copier} begins anew: {error:?}"));
         }
         world.sim.sleep(Duration::from_millis(500)).await;
@@ -22,13 +22,17 @@ pub(super) async fn copy(world: World, copier: u32, life: u32) {
 }
 
 /// Copies until that cannot go on.
-async fn steps(world: &World, work: &mut ExactlyOnce, random: &mut Random) -> Option<ExactlyOnceError> {
+async fn steps(world: &World, copier: u32, work: &mut ExactlyOnce, random: &mut Random) -> Option<ExactlyOnceError> {
     loop {
         let step = match work.next().await {
             Ok(step) => step?,
             Err(ExactlyOnceError::Transaction(TransactionError::Unsettled(_))) => continue,
             Err(error) => return Some(error),
         };
+        world.sim.tell(|| {
+            let offsets = step.records().map(|record| (record.partition, record.offset));
+            format!("copier {copier} has {:?}", Vec::from_iter(offsets))
+        });
         for record in step.records() {
             let (key, value) = (record.key.unwrap_or_default(), record.value.unwrap_or_default());
             // A record that cannot be written fails the step, which the commit reports.
@@ -39,7 +43,9 @@ async fn steps(world: &World, work: &mut ExactlyOnce, random: &mut Random) -> Op
             world.sim.meet("dropped step");
             continue;
         }
-        match step.commit().await {
+        let outcome = step.commit().await;
+        world.sim.tell(|| format!("copier {copier} commits: {outcome:?}"));
+        match outcome {
             Ok(true) => {}
             Ok(false) => world.sim.meet("aborted step"),
             Err(ExactlyOnceError::Transaction(TransactionError::Unsettled(_))) => world.sim.meet("step without an end"),

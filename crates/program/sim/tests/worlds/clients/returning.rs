@@ -33,7 +33,17 @@ async fn copy_all(world: &World, work: &mut ExactlyOnce) {
 
 #[test]
 fn step_of_lost_partitions_does_not_bring_back_what_another_member_has_copied() {
-    Sim::run(1, async |sim: Sim| {
+    lose_partitions_in_a_step(1, false);
+}
+
+#[test]
+fn partition_that_is_lost_during_its_revocation_is_not_copied_twice() {
+    // The seed decides which partition the step has.
+    (0..4).for_each(|seed| lose_partitions_in_a_step(seed, true));
+}
+
+fn lose_partitions_in_a_step(seed: u64, is_revoking: bool) {
+    Sim::run(seed, async move |sim: Sim| {
         let cluster = Cluster::start(&sim, 1);
         let calm = Arc::new(AtomicBool::new(true));
         let address = cluster.address().into();
@@ -46,8 +56,13 @@ fn step_of_lost_partitions_does_not_bring_back_what_another_member_has_copied() 
 
         let mut first = join(&world, "first").await;
         let step = first.next().await.unwrap().unwrap();
-        sim.network().block(&sim.node("first"), &cluster.nodes[0]);
+        let cut_off = || sim.network().block(&sim.node("first"), &cluster.nodes[0]);
+        if !is_revoking {
+            cut_off();
+        }
         let mut second = join(&world, "second").await;
+        sim.sleep(3 * SECOND).await;
+        cut_off();
         copy_all(&world, &mut second).await;
         second.close().await.unwrap();
         sim.network().heal();

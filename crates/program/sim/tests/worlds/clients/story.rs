@@ -134,7 +134,9 @@ impl Story {
         let at = self.random.index(self.cluster.nodes.len());
         let clients = ["writers", "member-0", "member-1", "copier-0", "copier-1"];
         let client = sim.node(clients[self.random.index(clients.len())]);
-        match self.random.below(5) {
+        let fault = self.random.below(5);
+        sim.tell(|| format!("fault {fault} of broker {at} or {}", client.name()));
+        match fault {
             0 => {
                 self.cluster.nodes[at].crash(Crash::Process);
                 sim.sleep(Duration::from_millis(self.random.below(4_000))).await;
