@@ -42,10 +42,13 @@ pub struct ReadRange {
 /// The last batch may have records behind the range.
 #[derive(Clone, Debug)]
 pub struct RangeRecords {
-    /// The offset behind all that came, markers and aborted records included. It may lie before or behind the end of the range.
+    /// The offset behind these batches, markers and aborted records included. It may lie before or behind the end of the range.
+    /// A read that goes on there misses no record.
     pub reached: i64,
     /// The bytes that came.
     pub bytes: usize,
+    /// The part of `bytes` with batches behind the range, which are left out.
+    pub surplus_bytes: usize,
     place: Arc<TopicPartition>,
     parts: Vec<Part>,
     /// Why the batch at `reached` cannot be read.
@@ -187,9 +190,10 @@ impl RangeRecords {
     fn read(data: &PartitionData<'_>, frame: &Bytes, place: &TopicPartition, range: &ReadRange) -> RangeRecords {
         let mut good = Read::at(range.offsets.start);
         let damage = read(data, frame, range.is_committed, &mut good).err();
-        good.parts.retain(|part| part.first_offset() < range.offsets.end);
+        let surplus = good.parts.split_off(good.parts.partition_point(|part| part.first_offset() < range.offsets.end));
         RangeRecords {
-            reached: good.next.offset,
+            reached: surplus.first().map_or(good.next.offset, Part::first_offset),
+            surplus_bytes: surplus.iter().map(Part::size).sum(),
             bytes: data.records.map_or(0, |records| records.bytes().len()),
             place: Arc::new(place.clone()),
             parts: good.parts,
@@ -216,5 +220,29 @@ impl Iterator for RangeRecords {
                 Err(ConsumeError::Corrupt { place: (*self.place).clone(), offset, error })
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Bytes, PartitionData, RangeRecords, ReadRange, Records, TopicPartition};
+    use ottla_wire::batch::{BatchBuilder, NewRecord};
+    use ottla_wire::ids::Offset;
+
+    #[test]
+    fn batches_behind_the_range_do_not_count_as_reached() {
+        let batch = |offset| {
+            let mut builder = BatchBuilder::new(Offset(offset));
+            builder.append(&NewRecord::default()).unwrap();
+            builder.finish()
+        };
+        let frame = Bytes::from([0, 1, 2].map(batch).concat());
+        let data = PartitionData { records: Some(Records::Bytes(&frame)), ..Default::default() };
+        let range = ReadRange { offsets: 0..1, bytes_max: 1000, is_committed: false };
+
+        let fetched = RangeRecords::read(&data, &frame, &TopicPartition::new("a", 0), &range);
+
+        assert_eq!((fetched.reached, fetched.surplus_bytes), (1, frame.len() / 3 * 2));
+        assert_eq!(fetched.map(|batch| batch.unwrap().records().count()).sum::<usize>(), 1);
     }
 }

@@ -93,8 +93,7 @@ impl Ledger {
                 next = record.offset + 1;
             }
         }
-        // Batches behind the range may have come, but were not applied.
-        let next = next.max(fetched.reached.min(range.offsets.end));
+        let next = next.max(fetched.reached);
         if next > from { Ok(next) } else { Err(unreadable(from, "the leader has sent no record".to_owned())) }
     }
 
