@@ -8,8 +8,8 @@ use super::results::{Figure, Results, rounded};
 use super::stage::{self, positive};
 use crate::failure::{Doing, Result};
 use crate::proof::startup::{self, StartFigures};
-use crate::server::layout;
 use crate::server::process::{bytes_of, output};
+use crate::server::{Kind, jvm, layout};
 
 /// Arguments of `headline`.
 #[derive(clap::Args, Clone, Debug)]
@@ -23,15 +23,16 @@ pub(crate) struct HeadlineOptions {
 
 pub(crate) fn run(HeadlineOptions { megabytes, stage }: HeadlineOptions) -> Result<()> {
     let options = defaults::Options { rows: loads::HEADLINE.into(), megabytes, stage: stage.without_floor() };
-    let (starts, conditions) = (options.stage.of_starts()?, conditions()?);
+    let starts = options.stage.of_starts()?;
+    let conditions = conditions(&starts.servers)?;
     let results = defaults::measure_rows(&options)?;
     let starts = startup::run(&starts)?;
     print!("\n{}", report_table(&conditions, &results, &starts));
     Ok(())
 }
 
-/// Returns the command, the program and the machine in words.
-fn conditions() -> Result<String> {
+/// Returns the command, the programs and the machine in words.
+fn conditions(servers: &[Kind]) -> Result<String> {
     let read = |path: &str| std::fs::read_to_string(path).doing(&format!("read {path}"));
     let processors = read("/proc/cpuinfo")?;
     // The kernel names no model on arm64.
@@ -40,13 +41,26 @@ fn conditions() -> Result<String> {
     let cores = std::thread::available_parallelism().doing("count the cores")?;
     let gigabytes =
         bytes_of(&read("/proc/meminfo")?, "MemTotal:").map_or("?".to_owned(), |it| rounded(it as f64 / 1e9));
-    let version = output(Command::new(layout::ottla_binary()?).arg("--version"))?;
     Ok(format!(
         "`ottla-bench {}` with {}, on {cores} cores of {model}, {gigabytes} GB, Linux {}",
         Vec::from_iter(std::env::args().skip(1)).join(" "),
-        version.trim(),
+        versions(servers)?,
         read("/proc/sys/kernel/osrelease")?.trim(),
     ))
+}
+
+fn versions(servers: &[Kind]) -> Result<String> {
+    let mut versions = output(Command::new(layout::ottla_binary()?).arg("--version"))?.trim().to_owned();
+    // A source archive has no commits.
+    let describe = ["describe", "--always", "--dirty"];
+    if let Ok(commit) = output(Command::new("git").current_dir(layout::repository()).args(describe)) {
+        versions += &format!(" (checkout {})", commit.trim());
+    }
+    if servers.contains(&Kind::Kafka) {
+        let kafka = output(jvm::command(&jvm::words("broker", None)?)?.args(["kafka.Kafka", "--version"]))?;
+        versions += &format!(" and Apache Kafka {}", kafka.lines().last().unwrap_or("?"));
+    }
+    Ok(versions)
 }
 
 /// Returns a table in Markdown with a column for each server. A figure that no server has measured gets no row.
