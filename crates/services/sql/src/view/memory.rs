@@ -22,6 +22,8 @@ const WRITTEN_ROWS_MIN: usize = 10;
 pub(crate) struct MemoryStore {
     files: SortedRows,
     changelog: SortedRows,
+    /// The keys that were logged since the last write. Only these and the written ones can differ in `files`.
+    logged: Vec<Vec<u8>>,
     /// The last value of each key of the result.
     pub(crate) topic: SortedRows,
     pub(crate) bytes_max: usize,
@@ -54,6 +56,7 @@ impl Default for MemoryStore {
         MemoryStore {
             files: SortedRows::new(),
             changelog: SortedRows::new(),
+            logged: Vec::new(),
             topic: SortedRows::new(),
             bytes_max: usize::MAX,
             record_bytes_max: usize::MAX,
@@ -77,14 +80,19 @@ impl ViewStore for MemoryStore {
     }
 
     fn log(&mut self, changes: &mut dyn Iterator<Item = RowChange<'_>>) -> Done {
-        changes.for_each(|change| apply(change, &mut self.changelog));
+        for change in changes {
+            self.logged.push(change.0.to_vec());
+            apply(change, &mut self.changelog);
+        }
         Ok(())
     }
 
     fn write(&mut self, rows: &UnwrittenRows<'_>) -> Done {
         assert!(rows.iter().is_sorted_by(|(left, _), (right, _)| left < right));
         rows.iter().for_each(|change| apply(change, &mut self.files));
-        assert!(self.files == self.changelog, "the files differ from the changelog");
+        let logged = std::mem::take(&mut self.logged);
+        let mut keys = logged.iter().map(Vec::as_slice).chain(rows.iter().map(|(key, _)| key));
+        assert!(keys.all(|key| self.files.get(key) == self.changelog.get(key)), "the files differ from the changelog");
         Ok(())
     }
 

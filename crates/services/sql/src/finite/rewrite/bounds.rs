@@ -132,7 +132,7 @@ mod tests {
 
     fn numeric_key(text: &str, of: SqlType) -> Option<String> {
         let constant = Expression::leaf(Operator::Constant(parse_as(text, &of).unwrap()), of, Span::default());
-        key_value(constant, &SqlType::Numeric).map(|value: Value| SqlType::Numeric.text(&value).to_string())
+        key_value(constant, &SqlType::Numeric).map(|value: Value| SqlType::Numeric.text(&value))
     }
 
     #[test]

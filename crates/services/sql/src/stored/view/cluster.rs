@@ -204,7 +204,8 @@ mod tests {
         lag().times(3);
         assert!(cluster.describe(&["new"]).unwrap()[0].is_some());
         lag().times(5);
-        assert_eq!(Vec::from_iter(cluster.logs(&[TopicPartition::new("new", 0)]).unwrap().into_values()), [0..0]);
+        let place = TopicPartition::new("new", 0);
+        assert_eq!(cluster.logs(std::slice::from_ref(&place)).unwrap()[&place], 0..0);
         assert!(cluster.describe(&["absent"]).unwrap()[0].is_none());
     }
 }
