@@ -168,6 +168,10 @@ impl CatalogImage {
         while self.end < end {
             let range = ReadRange { offsets: self.end..end, bytes_max: FETCH_BYTES, is_committed: false };
             let records = client.read_range(&place, &range).await?;
+            if records.bytes == 0 {
+                // A new leader may not serve these offsets yet. The next poll goes on here.
+                break;
+            }
             self.end = if records.reached > self.end { records.reached } else { end };
             for batch in records.flatten() {
                 batch.records().for_each(|record| self.apply(record.key.unwrap_or_default(), record.value));
