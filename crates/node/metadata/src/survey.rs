@@ -141,7 +141,7 @@ impl Scope {
             Scope::Chosen(chosen) => chosen.get(&*topic.name)?.contains(&index.0).then_some(Cause::Requested),
             Scope::Automatic if controller.allows_unclean(image, topic) => Some(Cause::Allowed),
             Scope::Automatic => match last_leader(partition) {
-                Some(id) => can_lead(image, partition, id).then_some(Cause::LastLeader(id)),
+                Some(id) => can_lead(image, partition, id).then_some(Cause::LastLeader),
                 None => {
                     (partition.isr.as_slice().is_empty() && partition.elr().is_empty()).then_some(Cause::NoneComplete)
                 }

@@ -41,7 +41,7 @@ pub(super) enum Cause {
     Allowed,
     /// Every replica that had all records may have lost some, and the last leader is back. Kafka elects it (KIP-966). It
     /// gives way only to a log that continues its own, so the result is never worse than Kafka's.
-    LastLeader(BrokerId),
+    LastLeader,
     /// No replica is known to have all records: the last leader has lost its disk, or the quorum was recovered from metadata that
     /// may be stale. The wait for the candidates has no limit, so no operator could elect a better log.
     NoneComplete,
@@ -86,7 +86,7 @@ impl Survey {
     ) -> Survey {
         let wait = match cause {
             Cause::Requested | Cause::Allowed => Some(WAIT_MAX),
-            Cause::LastLeader(_) => Some(LAST_LEADER_WAIT_MAX),
+            Cause::LastLeader => Some(LAST_LEADER_WAIT_MAX),
             Cause::NoneComplete => None,
         };
         Survey {
@@ -104,7 +104,7 @@ impl Survey {
         }
     }
 
-    /// Returns whether the responses so far are still valid: no replica has led since.
+    /// Returns whether the responses so far are still valid: no replica has led since, and the last leader is the same.
     pub(super) fn goes_on(&self, partition: &Partition, cause: Cause) -> bool {
         self.leader_epoch == partition.leader_epoch && self.cause == cause && self.last_leader == last_leader(partition)
     }
@@ -147,7 +147,7 @@ impl Survey {
     fn lacks_committed(&self) -> bool {
         let has_them =
             |replica: &Replica| matches!(self.finding(replica), Finding::Holds(log) if log.end >= self.committed.end);
-        matches!(self.cause, Cause::LastLeader(_)) && !self.committed.is_empty() && !self.replicas.iter().any(has_them)
+        self.cause == Cause::LastLeader && !self.committed.is_empty() && !self.replicas.iter().any(has_them)
     }
 
     pub(super) fn note_committed(&mut self, broker: BrokerId, committed: Range<Offset>) {
@@ -180,9 +180,10 @@ impl Survey {
     pub(super) fn verdict(self) -> Option<Verdict> {
         let rank = |replica: &&Replica| {
             let finding = self.finding(replica);
+            let is_last_leader = self.last_leader == Some(replica.id);
             // No log is known to continue that of a silent last leader.
-            let is_unrivalled = self.cause == Cause::LastLeader(replica.id) && finding == Finding::Silent;
-            (is_unrivalled, finding, self.last_leader == Some(replica.id))
+            let is_unrivalled = self.cause == Cause::LastLeader && is_last_leader && finding == Finding::Silent;
+            (is_unrivalled, finding, is_last_leader)
         };
         let best = self.replicas.iter().rev().max_by_key(rank)?;
         let winner =
@@ -222,7 +223,7 @@ impl Survey {
     /// with the end of its log. Or the epoch was never committed, and the last leader has committed other records at
     /// its offsets.
     fn must_contain(&self, replica: &Replica) -> Option<LogEnd> {
-        let Cause::LastLeader(id) = self.cause else { return None };
+        let id = self.last_leader.filter(|_| self.cause == Cause::LastLeader)?;
         let end = |replica: &Replica| replica.search.end().filter(|_| replica.search.next().is_none());
         let last = end(self.replica(id)?)?;
         (end(replica)?.epoch > last.epoch).then_some(last)
