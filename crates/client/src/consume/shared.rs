@@ -76,6 +76,14 @@ impl State {
         self.positions.identify(metadata.version, id);
     }
 
+    /// Returns the partitions of each [`Event::Lost`] that waits for the application.
+    pub(super) fn unseen_losses(&self) -> impl Iterator<Item = &Partitions> {
+        self.events.iter().flatten().filter_map(|event| match event {
+            Event::Lost(partitions) => Some(partitions),
+            Event::Records(_) | Event::Assigned(_) | Event::Revoked(_) => None,
+        })
+    }
+
     /// Moves the position behind markers and aborted records that are next.
     pub(super) fn pass(&mut self, place: &TopicPartition, version: u64) {
         if let Some(end) = self.buffers.passed(place, version) {

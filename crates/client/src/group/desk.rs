@@ -140,12 +140,13 @@ impl Desk {
         GroupMember { group: self.group.clone(), generation, member, instance: self.instance.clone() }
     }
 
-    /// Who the member is, None while the group assigns partitions but does not have it.
-    pub(crate) fn identity_in_group(&self) -> Option<GroupMember> {
+    /// Returns who the member is. None while the group assigns partitions but does not have it, and if it has lost its
+    /// partitions since [`Desk::losses`] was `losses`. After a later loss, the coordinator refuses the returned member.
+    pub(crate) fn identity_since(&self, losses: u64) -> Option<GroupMember> {
         let state = self.state.lock();
         let generation = state.identity.generation;
         let is_out = generation < 0 || (state.is_consumer_group && generation == 0);
-        (!state.is_subscribed || !is_out).then(|| self.member_of(&state))
+        (state.losses == losses && (!state.is_subscribed || !is_out)).then(|| self.member_of(&state))
     }
 
     /// Whether offsets are asked for with the member's epoch (KIP-848).

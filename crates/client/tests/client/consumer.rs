@@ -4,8 +4,8 @@
 use ottla_client::admin::{Group, Topic};
 use ottla_client::group::{Share, Standing, Strategy, Subscriber, Topics};
 use ottla_client::{
-    Assignor, Client, Closing, Committed, ConsumeError, Consumer, Event, NewRecord, Partitions, Route, Start,
-    TopicPartition,
+    Assignor, Client, Closing, CommitError, Committed, ConsumeError, Consumer, Event, NewRecord, Partitions, Route,
+    Start, TopicPartition,
 };
 use ottla_host::BoxFuture;
 use ottla_messages::create_topics::{CreatableTopic, CreateTopicsRequest};
@@ -289,9 +289,30 @@ async fn revocation_that_was_missed_commits_nothing_before_the_application_knows
     })
     .await;
     assert!(consumer.committer().is_none());
+    assert!(matches!(within(consumer.commit_offsets(&at(1))).await, Err(CommitError::Moved)));
     assert!(matches!(within(consumer.next_event()).await.unwrap(), Some(Event::Lost(_))));
     assert!(matches!(within(consumer.next_event()).await.unwrap(), Some(Event::Assigned(_))));
     assert!(consumer.committer().is_some());
+    assert_eq!(committed(&consumer).await, None);
+    within(consumer.commit_offsets(&at(2))).await.unwrap();
+    assert_eq!(committed(&consumer).await, Some(2));
+}
+
+#[tokio::test]
+async fn revocation_that_ends_unseen_is_told_only_as_a_loss() {
+    let broker = Broker::with(&HEARTBEATS).await;
+    let client = Client::connect(broker.address()).await.unwrap();
+    create(&client, "numbers", 2).await;
+    let mut first = start(&client, &[("max.poll.interval.ms", "3000")]).await;
+    assert!(matches!(within(first.next_event()).await.unwrap(), Some(Event::Assigned(_))));
+    let _second = start(&client, &[]).await;
+    within(async {
+        while first.committer().is_some() || !first.assignment().is_empty() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    })
+    .await;
+    assert!(matches!(within(first.next_event()).await.unwrap(), Some(Event::Lost(_))));
 }
 
 fn at(offset: i64) -> BTreeMap<TopicPartition, Committed> {

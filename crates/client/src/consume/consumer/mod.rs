@@ -282,7 +282,7 @@ impl Consumer {
     /// Commits offsets of the application's choice, with a leader epoch and a text for each.
     ///
     /// # Errors
-    /// As [`Consumer::commit`].
+    /// As [`Consumer::commit`], and [`CommitError::Moved`] while an [`Event::Lost`] of one of the partitions waits.
     pub async fn commit_offsets(&self, offsets: &BTreeMap<TopicPartition, Committed>) -> Result<(), CommitError> {
         self.shared.commit(offsets.clone(), self.shared.cluster.deadline()).await
     }

@@ -1,7 +1,6 @@
 //! Where a consumer stands in its partitions and in its group.
 
 use super::{Consumer, MemberHandle};
-use crate::consume::consumer::event::Event;
 use crate::consume::positions::Ends;
 use crate::consume::shared::leader_epoch;
 use crate::consume::{DataLoss, Position};
@@ -119,15 +118,12 @@ impl Consumer {
     }
 
     /// Returns the member in whose name a transaction may commit what the application has read, None if it may not. That is so
-    /// while the member is outside of its group, and while an [`Event::Lost`] waits: others may read the same records then.
+    /// while the member is outside of its group, and while an [`Event::Lost`](crate::Event::Lost) waits: others may read
+    /// the same records then.
     #[must_use]
     pub fn committer(&self) -> Option<GroupMember> {
         let desk = self.shared.desk.as_ref()?;
-        // The identity comes first. If partitions are lost after it was read, the coordinator refuses it.
-        let member = desk.identity_in_group()?;
-        let losses = desk.losses();
         let state = self.shared.state.lock();
-        let is_lost = |event: &Event| matches!(event, Event::Lost(_));
-        (state.losses == losses && !state.events.iter().flatten().any(is_lost)).then_some(member)
+        desk.identity_since(state.losses).filter(|_| state.unseen_losses().next().is_none())
     }
 }

@@ -41,10 +41,10 @@ impl Shared {
         deadline: Monotonic,
     ) -> Result<(), CommitError> {
         let metadata = self.cluster.metadata();
-        let mut finished = {
+        let (mut finished, losses) = {
             let mut state = self.state.lock();
             state.identify(&metadata);
-            state.positions.committable()
+            (state.positions.committable(), state.losses)
         };
         // A topic that was deleted would hold up the others.
         finished.retain(|place, _| {
@@ -56,24 +56,36 @@ impl Shared {
             metadata: String::new(),
         };
         let offsets = finished.into_iter().map(|(place, position)| (place, of(position))).collect_tree();
-        self.commit_in(metadata, offsets, deadline).await
+        self.commit_in(metadata, offsets, losses, deadline).await
     }
 
-    /// Commits offsets of the topics that have these names now.
+    /// Commits offsets of the topics that have these names now. It refuses a partition whose loss the application has yet
+    /// to see: the member may own it again, and the coordinator would accept an offset behind that of the owner between.
     pub(in crate::consume) fn commit(
         &self,
         offsets: BTreeMap<TopicPartition, Committed>,
         deadline: Monotonic,
     ) -> BoxFuture<'_, Result<(), CommitError>> {
-        Box::pin(async move { self.commit_in(self.cluster.metadata(), offsets, deadline).await })
+        Box::pin(async move {
+            let losses = {
+                let state = self.state.lock();
+                if state.unseen_losses().flatten().any(|place| offsets.contains_key(place)) {
+                    return Err(CommitError::Moved);
+                }
+                state.losses
+            };
+            self.commit_in(self.cluster.metadata(), offsets, losses, deadline).await
+        })
     }
 
     /// Commits offsets that are new or due for renewal. They belong to the topics of `metadata`: one that is created again
-    /// under the same name never gets them, because the records before them would be skipped.
+    /// under the same name never gets them, because the records before them would be skipped. `losses` is the count of
+    /// losses when the offsets were taken.
     async fn commit_in(
         &self,
         metadata: Arc<Metadata>,
         mut offsets: BTreeMap<TopicPartition, Committed>,
+        losses: u64,
         deadline: Monotonic,
     ) -> Result<(), CommitError> {
         let Some(desk) = &self.desk else { return Err(CommitError::NoGroup) };
@@ -85,10 +97,10 @@ impl Shared {
         };
         offsets.retain(|place, offset| unchanged(place, offset).is_none_or(|last| last.renew_at <= now));
         if offsets.iter().any(|(place, offset)| unchanged(place, offset).is_none()) {
-            self.send_commit(desk, metadata.clone(), &mut offsets, deadline).await?;
+            self.send_commit(desk, metadata.clone(), &mut offsets, losses, deadline).await?;
         } else {
             // The group has these offsets already, so a failure loses nothing. The next commit tries again.
-            let Some(member) = desk.identity_in_group().filter(|_| !offsets.is_empty()) else { return Ok(()) };
+            let Some(member) = desk.identity_since(losses).filter(|_| !offsets.is_empty()) else { return Ok(()) };
             let deadline = deadline.min(now + RENEWED_WITHIN);
             if let Err(error) = group::commit(&self.cluster, &metadata, &member, &offsets, deadline).await {
                 tracing::debug!(%error, "unchanged offsets were not committed again");
@@ -109,12 +121,13 @@ impl Shared {
         desk: &Desk,
         mut metadata: Arc<Metadata>,
         offsets: &mut BTreeMap<TopicPartition, Committed>,
+        losses: u64,
         deadline: Monotonic,
     ) -> Result<(), CommitError> {
         let mut failures = 0;
         while !offsets.is_empty() {
-            // Outside of the group others may be ahead. One who assigns partitions by hand has nobody beside itself.
-            let Some(member) = desk.identity_in_group() else { return Err(CommitError::Moved) };
+            // After a loss others may be ahead. One who assigns partitions by hand has nobody beside itself.
+            let Some(member) = desk.identity_since(losses) else { return Err(CommitError::Moved) };
             match group::commit(&self.cluster, &metadata, &member, offsets, deadline).await {
                 Ok(()) => break,
                 // The member's next answer has the generation or epoch that the coordinator expects.

@@ -105,6 +105,10 @@ async fn revoke(shared: &Arc<Shared>, desk: &Desk, partitions: Partitions, patie
     // After a timeout or a loss, the application may still work on these partitions. The event of the loss does not name
     // them, and only an event keeps a transaction from committing that work once the member has joined again.
     if !is_released {
+        // A revocation that the application has not seen would promise it a last commit.
+        if let Some(events) = &mut shared.state.lock().events {
+            events.retain(|event| !matches!(event, Event::Revoked(_)));
+        }
         shared.tell(Event::Lost(partitions));
     }
 }

@@ -434,9 +434,7 @@ impl SinkTask<'_> {
     /// A commit names its topic, so the offset of a deleted topic would count for the next one of that name.
     fn uncommitted(&self) -> BTreeMap<TopicPartition, Committed> {
         let committed = |place: &TopicPartition, lane: &Lane| {
-            // While a loss waits to be handled, the member may be in the group again, and the commit would be accepted.
-            let offset =
-                lane.uncommitted().filter(|_| lane.announcement.is_none() || self.consumer.committer().is_some())?;
+            let offset = lane.uncommitted()?;
             let metadata = lane.announcement.as_deref().unwrap_or_default().to_owned() + &lane.guard.metadata();
             Some(Committed { offset, leader_epoch: self.consumer.position_at(place, offset).leader_epoch, metadata })
         };

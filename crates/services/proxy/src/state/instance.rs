@@ -253,7 +253,14 @@ impl Instance {
                     }
                     self.prepare().await?;
                 }
-                Event::Assigned(_) | Event::Lost(_) => {}
+                Event::Lost(places) => {
+                    for place in &places {
+                        self.forget(place);
+                        // If the partition is back already, `prepare` may have gone to an offset from before the loss.
+                        self.consumer.seek(place, Start::Committed);
+                    }
+                }
+                Event::Assigned(_) => {}
             }
         }
         Ok(())

@@ -1,5 +1,6 @@
 //! The REST proxy as scripts meet it, in front of a real broker. `script.rs` explains the files in `scripts/`.
 
+mod losses;
 mod memory;
 mod proxy;
 mod script;
