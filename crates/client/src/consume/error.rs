@@ -89,7 +89,7 @@ impl ConsumeError {
 #[derive(Clone, thiserror::Error)]
 pub enum CommitError {
     /// The group has given the partitions to another member, which reads from the last committed offsets.
-    #[error("the group has moved on: another member reads these records again")]
+    #[error("the group has moved on: these records are read again from its last commit, by this member or another")]
     Moved,
     /// The consumer reads without a group.
     #[error("a reader without a group has nobody to commit to: use client.consumer(group)")]

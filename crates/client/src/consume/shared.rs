@@ -54,6 +54,8 @@ pub(super) struct State {
     pub(super) buffers: Buffers,
     /// Changes of the assignment that the application has yet to see, if it wants to see them.
     pub(super) events: Option<VecDeque<Event>>,
+    /// Without `events`, the partitions that were lost since the application last asked for records.
+    lost_since_read: Partitions,
     /// How often all partitions were lost, as far as `events` says so. The desk may know of more.
     pub(super) losses: u64,
     pub(super) failure: Option<ConsumeError>,
@@ -76,12 +78,13 @@ impl State {
         self.positions.identify(metadata.version, id);
     }
 
-    /// Returns the partitions of each [`Event::Lost`] that waits for the application.
-    pub(super) fn unseen_losses(&self) -> impl Iterator<Item = &Partitions> {
-        self.events.iter().flatten().filter_map(|event| match event {
+    /// Returns the lost partitions that the application may still work on.
+    pub(super) fn unseen_losses(&self) -> impl Iterator<Item = &TopicPartition> {
+        let told = self.events.iter().flatten().filter_map(|event| match event {
             Event::Lost(partitions) => Some(partitions),
             Event::Records(_) | Event::Assigned(_) | Event::Revoked(_) => None,
-        })
+        });
+        told.flatten().chain(&self.lost_since_read)
     }
 
     /// Moves the position behind markers and aborted records that are next.
@@ -105,6 +108,7 @@ impl Shared {
             positions,
             buffers: Buffers::default(),
             events: None,
+            lost_since_read: Partitions::new(),
             losses: 0,
             failure: None,
             passes: 0,
@@ -131,7 +135,8 @@ impl Shared {
     pub(super) fn take(&self) -> Result<Option<Handed>, ConsumeError> {
         loop {
             let taken = {
-                let State { positions, buffers, .. } = &mut *self.state.lock();
+                let State { positions, buffers, lost_since_read, .. } = &mut *self.state.lock();
+                lost_since_read.clear();
                 positions.losses.publish();
                 let is_readable = |place: &TopicPartition, version| positions.is_readable(place, version);
                 if let Some(error) = buffers.take_damage(is_readable) {
@@ -217,7 +222,13 @@ impl Shared {
             let assigned = state.positions.assigned();
             let missed = (!assigned.is_empty()).then_some(Event::Assigned(assigned));
             state.events = Some(missed.into_iter().collect());
+            state.lost_since_read.clear();
         }
+    }
+
+    /// Takes the oldest change of the assignment that the application has yet to see.
+    pub(super) fn take_change(&self) -> Option<Event> {
+        self.state.lock().events.as_mut()?.pop_front()
     }
 
     /// Reads other topics from now on.
@@ -299,8 +310,10 @@ impl Shared {
 
     /// Tells the application of a change, if it listens to events.
     pub(super) fn tell(&self, event: Event) {
-        if let Some(events) = &mut self.state.lock().events {
-            events.push_back(event);
+        match (&mut *self.state.lock(), event) {
+            (State { events: Some(events), .. }, event) => events.push_back(event),
+            (state, Event::Lost(partitions)) => state.lost_since_read.extend(partitions),
+            (_, Event::Records(_) | Event::Assigned(_) | Event::Revoked(_)) => {}
         }
         self.news.notify_one();
     }

@@ -299,6 +299,27 @@ async fn revocation_that_was_missed_commits_nothing_before_the_application_knows
 }
 
 #[tokio::test]
+async fn offset_of_a_record_from_before_a_loss_is_not_committed() {
+    let broker = Broker::with(&[QUICK, ("group.min.session.timeout.ms", "100")]).await;
+    let client = Client::connect(broker.address()).await.unwrap();
+    create(&client, "numbers", 1).await;
+    write(&client, "numbers", 0, [0]).await;
+    let session = [("session.timeout.ms", "3000"), ("heartbeat.interval.ms", "100")];
+    let mut consumer = start(&client, &[PROTOCOLS[0], session[0], session[1]]).await;
+    assert_eq!(read(&mut consumer, 1).await, [0]);
+    broker.answer(ApiKey::Heartbeat, ErrorCode::UNKNOWN_MEMBER_ID).times(1);
+    within(async {
+        while consumer.member().is_none_or(|member| member.get().generation <= 1) {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    })
+    .await;
+    assert!(matches!(within(consumer.commit_offsets(&at(1))).await, Err(CommitError::Moved)));
+    assert_eq!(read(&mut consumer, 1).await, [0]);
+    within(consumer.commit_offsets(&at(1))).await.unwrap();
+}
+
+#[tokio::test]
 async fn revocation_that_ends_unseen_is_told_only_as_a_loss() {
     let broker = Broker::with(&HEARTBEATS).await;
     let client = Client::connect(broker.address()).await.unwrap();

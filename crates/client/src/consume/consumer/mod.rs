@@ -22,7 +22,7 @@ use crate::partition::TopicPartition;
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{BoxFuture, CollectTree};
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
@@ -164,18 +164,21 @@ impl Consumer {
     pub async fn next_event(&mut self) -> Result<Option<Event>, ConsumeError> {
         self.finish();
         self.shared.listen();
-        let next = |shared: &Shared| {
-            let event = shared.state.lock().events.as_mut().and_then(VecDeque::pop_front);
-            match event {
-                Some(event) => Ok(Some(Next::Change(event))),
-                None => Ok(shared.take()?.map(Next::Records)),
-            }
+        let next = |shared: &Shared| match shared.take_change() {
+            Some(event) => Ok(Some(Next::Change(event))),
+            None => Ok(shared.take()?.map(Next::Records)),
         };
         let next = self.wait(next).await?;
         Ok(next.map(|next| match next {
             Next::Change(event) => event,
             Next::Records(Handed { batch, ticket }) => Event::Records(Held::new(batch, ticket, self.shared.clone())),
         }))
+    }
+
+    /// Like [`Consumer::next_event`], but returns only a change of the assignment that waits already, and never records.
+    pub fn next_change(&mut self) -> Option<Event> {
+        self.shared.listen();
+        self.shared.take_change()
     }
 
     /// Like [`Consumer::next_event`], but waits no longer than `time`. None comes then too.
@@ -282,7 +285,8 @@ impl Consumer {
     /// Commits offsets of the application's choice, with a leader epoch and a text for each.
     ///
     /// # Errors
-    /// As [`Consumer::commit`], and [`CommitError::Moved`] while an [`Event::Lost`] of one of the partitions waits.
+    /// As [`Consumer::commit`]. After one of the partitions was lost, it is [`CommitError::Moved`] until the application
+    /// has taken the [`Event::Lost`]. An application without events has to ask for records again.
     pub async fn commit_offsets(&self, offsets: &BTreeMap<TopicPartition, Committed>) -> Result<(), CommitError> {
         self.shared.commit(offsets.clone(), self.shared.cluster.deadline()).await
     }

@@ -69,7 +69,7 @@ impl Shared {
         Box::pin(async move {
             let losses = {
                 let state = self.state.lock();
-                if state.unseen_losses().flatten().any(|place| offsets.contains_key(place)) {
+                if state.unseen_losses().any(|place| offsets.contains_key(place)) {
                     return Err(CommitError::Moved);
                 }
                 state.losses

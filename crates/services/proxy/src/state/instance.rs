@@ -140,6 +140,11 @@ impl Instance {
 
     /// Goes on at `offset`.
     pub(crate) fn seek(&mut self, place: TopicPartition, offset: i64) {
+        self.follow_changes();
+        self.move_to(place, offset);
+    }
+
+    fn move_to(&mut self, place: TopicPartition, offset: i64) {
         self.notice_new_topic(&place.topic);
         self.consumer.seek(&place, Start::Offset(offset));
         self.forget(&place);
@@ -201,6 +206,7 @@ impl Instance {
     /// Does what is due since the last read.
     async fn prepare(&mut self) -> Result<(), RestError> {
         self.consumer.progress();
+        self.follow_changes();
         if self.revoked.is_some() || self.automatic.is_some_and(|(due, _)| due <= self.host.clock.monotonic()) {
             self.commit_if_automatic().await;
         }
@@ -216,7 +222,7 @@ impl Instance {
                 self.forget(&place);
             } else if !is_next && !is_there {
                 // A read was dropped before its response, with its connection.
-                self.seek(place, offset);
+                self.move_to(place, offset);
             }
         }
         self.failure.take().map_or(Ok(()), Err)
@@ -239,31 +245,40 @@ impl Instance {
             let Some(event) = self.host.within(left, self.consumer.next_event()).await.transpose()?.flatten() else {
                 break;
             };
-            match event {
-                Event::Records(held) => {
-                    self.notice_new_topic(&held.place().topic);
-                    let first = held.records().next().map_or(held.end().offset, |record| record.offset);
-                    self.unreturned.entry(held.place().clone()).or_insert(first);
-                    self.rest = Some((held, first));
+            self.handle(event);
+            if self.revoked.is_some() {
+                if !collected.is_empty() {
+                    break;
                 }
-                Event::Revoked(revoked) => {
-                    self.revoked = Some(revoked);
-                    if !collected.is_empty() {
-                        break;
-                    }
-                    self.prepare().await?;
-                }
-                Event::Lost(places) => {
-                    for place in &places {
-                        self.forget(place);
-                        // If the partition is back already, `prepare` may have gone to an offset from before the loss.
-                        self.consumer.seek(place, Start::Committed);
-                    }
-                }
-                Event::Assigned(_) => {}
+                self.prepare().await?;
             }
         }
         Ok(())
+    }
+
+    /// Handles the changes of the assignment since the last request, so that nothing from before a loss is used.
+    fn follow_changes(&mut self) {
+        while let Some(event) = self.consumer.next_change() {
+            self.handle(event);
+        }
+    }
+
+    fn handle(&mut self, event: Event) {
+        match event {
+            Event::Records(held) => {
+                self.notice_new_topic(&held.place().topic);
+                let first = held.records().next().map_or(held.end().offset, |record| record.offset);
+                self.unreturned.entry(held.place().clone()).or_insert(first);
+                self.rest = Some((held, first));
+            }
+            Event::Revoked(revoked) => self.revoked = Some(revoked),
+            Event::Lost(places) => {
+                // The revocation has ended with the loss, and its partitions may be back already.
+                self.revoked = None;
+                places.iter().for_each(|place| self.forget(place));
+            }
+            Event::Assigned(_) => {}
+        }
     }
 
     /// Moves records from `rest` into the response. Returns whether there is room for more.
