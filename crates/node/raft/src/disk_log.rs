@@ -72,7 +72,11 @@ impl DiskLog {
         let now = dir.host().clock.wall();
         let failed = |error| OpenError::Io { partition: name(), error };
         let path = metadata_dir(dir);
-        dir.host().disk.create_dir_all(&path).map_err(failed)?;
+        let disk = &dir.host().disk;
+        disk.create_dir_all(&path).map_err(failed)?;
+        // A vote is stored here before the log's first flush, and a killed process may have left one whose name is not
+        // synced. A voter that a power loss makes forget its vote would give a second one in the same epoch.
+        disk.sync_dir(&path).and_then(|()| disk.sync_dir(dir.path())).map_err(failed)?;
         // Records that were truncated and written again may lie below an old recovery point, perhaps not on the device.
         let opening = Opening { log_start: Offset(0), recovery_point: Offset(0), ..Opening::of(dir, &partition) };
         let dir_name = partition.dir_name(DirKind::Current, "");

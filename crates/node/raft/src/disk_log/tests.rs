@@ -1,5 +1,7 @@
 use super::{DiskLog, LeaderEpoch, LogDir, MetadataLog, Offset, SegmentLimits};
+use crate::quorum_state;
 use crate::records::{ControlRecord, control_batch};
+use crate::state::event::Election;
 use crate::state::ids::KraftVersion;
 use ottla_host::Host;
 use ottla_sim::{Crash, Sim};
@@ -36,6 +38,23 @@ fn segment_that_begins_right_after_a_cleaning_survives_a_power_loss() {
             node.restart();
 
             assert_eq!(open(&node.host()).end(), Offset(3));
+        });
+    }
+}
+
+#[test]
+fn election_before_the_first_flush_survives_a_power_loss() {
+    for seed in 0..16 {
+        Sim::run(seed, async |sim: Sim| {
+            let node = sim.node("controller");
+            let path = super::metadata_dir(&open(&node.host()).dir);
+            let election = Election { epoch: LeaderEpoch(1), ..Election::default() };
+            quorum_state::write(&*node.host().disk, &path, (&election, KraftVersion::STATIC), &[]).unwrap();
+
+            node.crash(Crash::Power);
+            node.restart();
+
+            assert_eq!(quorum_state::read(&*node.host().disk, &path).unwrap(), Some(election));
         });
     }
 }
