@@ -20,7 +20,7 @@ struct Entry {
     version: u32,
     /// Number of the encryption type.
     cipher: i64,
-    /// None if that type is not supported.
+    /// None if that type is not supported, or the key has the wrong length.
     key: Option<Key>,
 }
 
@@ -72,8 +72,7 @@ impl Keytab {
     /// Returns a principal's newest key of each of these types, leaving out those that an older version alone has.
     #[must_use]
     pub fn current(&self, principal: &Principal, ciphers: &[Cipher]) -> Vec<Key> {
-        let usable = self.of(principal).filter(|entry| entry.key.is_some());
-        let Some(version) = usable.map(|entry| entry.version).max() else { return Vec::new() };
+        let Some(version) = self.usable(principal).map(|entry| entry.version).max() else { return Vec::new() };
         ciphers.iter().filter_map(|cipher| self.key(principal, *cipher, version)).cloned().collect()
     }
 
@@ -82,12 +81,17 @@ impl Keytab {
     }
 
     pub(in crate::kerberos) fn key(&self, principal: &Principal, cipher: Cipher, version: u32) -> Option<&Key> {
-        self.of(principal).rfind(|entry| entry.cipher == cipher.number() && entry.version == version)?.key.as_ref()
+        self.usable(principal).rfind(|entry| entry.cipher == cipher.number() && entry.version == version)?.key.as_ref()
     }
 
     pub(in crate::kerberos) fn newest(&self, principal: &Principal, cipher: Cipher) -> Option<&Key> {
-        let entries = self.of(principal).filter(|entry| entry.cipher == cipher.number());
+        let entries = self.usable(principal).filter(|entry| entry.cipher == cipher.number());
         entries.max_by_key(|entry| entry.version)?.key.as_ref()
+    }
+
+    /// Returns the entries that have a key, so that a malformed entry hides no other one.
+    fn usable<'a>(&'a self, principal: &Principal) -> impl DoubleEndedIterator<Item = &'a Entry> {
+        self.of(principal).filter(|entry| entry.key.is_some())
     }
 
     fn of<'a>(&'a self, principal: &Principal) -> impl DoubleEndedIterator<Item = &'a Entry> {
