@@ -85,14 +85,15 @@ impl Scope<'_> {
         *options = options.drain(..).map(|(name, value)| (name, constant(value))).collect();
     }
 
-    /// Returns the full name of an option, and the members that lead into its value. An unknown option is one step.
+    /// Returns the full name of an option, and the members that lead into its value. An unknown option is one step,
+    /// and so is a name with two dots in a row, because a member needs a name.
     fn path(&self, name: &str) -> Vec<String> {
         let step = |(at, step): (usize, &str)| match step.strip_prefix('(') {
             Some(custom) => {
                 let full = self.shortest(self.0.extension(custom.trim_end_matches(')'))?.0);
                 Some(if at == 0 { format!("({full})") } else { format!("[{}]", full.trim_start_matches('.')) })
             }
-            None => (at > 0).then(|| step.to_owned()),
+            None => (at > 0 && !step.is_empty()).then(|| step.to_owned()),
         };
         path_of(name).enumerate().map(step).collect::<Option<_>>().unwrap_or_else(|| vec![name.to_owned()])
     }
