@@ -233,7 +233,9 @@ pub fn metadata_record(data: &[u8]) {
     if let Ok((record, version)) = MetadataRecord::decode(data) {
         let mut out = Encoder::new();
         if record.encode(&mut out, version).is_ok() {
-            assert_eq!(MetadataRecord::decode(out.bytes()), Ok((record, version)));
+            let again = MetadataRecord::decode(out.bytes()).expect("what was written can be read");
+            // The texts are compared, because a quota of NaN does not equal itself.
+            assert_eq!(format!("{again:?}"), format!("{:?}", (record, version)));
         }
     }
 }
