@@ -81,6 +81,20 @@ fn rewriting_keeps_the_rows_of_random_queries() {
 }
 
 #[test]
+fn false_condition_without_columns_excuses_the_keys_of_both_sides() {
+    let mut bench = TestBench::default();
+    bench.run_all("CREATE STREAM a (k INT KEY, x INT) WITH (FORMAT='JSON'); INSERT INTO a VALUES (1, 0)");
+    for (kind, count) in [("INNER", 0), ("LEFT", 1), ("RIGHT", 1), ("FULL", 2)] {
+        let never = "EXISTS (SELECT 1 FROM a WHERE x IS NULL)";
+        let text = format!("SELECT l.k FROM a l {kind} JOIN a r ON {never} AND 6 / l.x = 6 / r.x");
+
+        let rows = rows(&bench, FinitePlanner::new(bench.definer(), 0), &text, ErrorMode::Fail, None);
+
+        assert_eq!(rows.map(|rows| rows.len()), Ok(count), "{text}");
+    }
+}
+
+#[test]
 fn condition_on_the_time_seeks_through_each_operator() {
     let mut bench = TestBench::default();
     bench.run_all(&QueryWriter::new(0).records());

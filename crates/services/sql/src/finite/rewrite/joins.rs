@@ -49,10 +49,15 @@ impl ConditionPusher {
             [false, true] => JoinKind::Right,
             [true, true] => JoinKind::Outer,
         };
-        // A pair that is skipped for its error counts as a partner, so an outer join has to see that pair.
-        let held = join.conditions.extract_if(.., |test| keeps != [false; 2] && !test.is_safe()).collect();
+        // A pair that is skipped for its error counts as a partner, so an outer join has to see that pair. The keys that
+        // exist already can fail, and a false condition without columns excuses their errors on both sides.
+        let has_keys = !join.keys[0].is_empty();
+        let is_held = |test: &mut Expression| {
+            if test.is_safe() { has_keys && test.columns().is_empty() } else { keeps != [false; 2] }
+        };
+        let held = join.conditions.extract_if(.., is_held).collect();
         let mut own = Vec::new();
-        let fallible = [split(std::mem::take(&mut join.conditions), &mut own), held].concat();
+        let last = [held, split(std::mem::take(&mut join.conditions), &mut own)].concat();
         let mut down = [Vec::new(), Vec::new()];
         let own = distribute(own, &sides, [!keeps[0], !keeps[1]], &mut down);
         let mut stay = distribute(conditions, &sides, [!keeps[1], !keeps[0]], &mut down);
@@ -63,7 +68,7 @@ impl ConditionPusher {
                 None => join.conditions.push(test),
             }
         }
-        join.conditions.extend(fallible);
+        join.conditions.extend(last);
         let across = [0, 1].map(|at| if keeps[at] { Vec::new() } else { self.across_keys(&join, &down[1 - at], at) });
         let mut down = down.into_iter().zip(across).map(|(own, across)| [own, across].concat());
         let sides = [left, right].map(|side| self.push(side, down.next().unwrap_or_default()));
