@@ -7,6 +7,9 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+/// Memory that no test exceeds. `usize::MAX` would overflow the count that all queries of the process share.
+const AMPLE_BYTES: usize = 1 << 30;
+
 /// A partition in memory. A record without a value is a deletion.
 #[derive(Default)]
 struct ViewLog {
@@ -75,7 +78,7 @@ impl ViewLog {
 #[test]
 fn each_key_has_its_last_record_unless_that_is_a_deletion() {
     for log in [ViewLog::default(), ViewLog::of(30_000, 500, 4), ViewLog::of(40, 30, 1 << 20)] {
-        assert_eq!(log.rows(usize::MAX, usize::MAX), log.wanted());
+        assert_eq!(log.rows(AMPLE_BYTES, usize::MAX), log.wanted());
     }
 }
 
@@ -89,6 +92,6 @@ fn keys_beyond_the_memory_are_read_by_further_passes() {
 #[test]
 fn limit_reads_only_the_end_of_the_topic() {
     let log = ViewLog::of(100_000, 100_000, 4);
-    assert_eq!(log.rows(usize::MAX, 10).len(), 10);
+    assert_eq!(log.rows(AMPLE_BYTES, 10).len(), 10);
     assert!(log.records_read.get() < 10_000);
 }
