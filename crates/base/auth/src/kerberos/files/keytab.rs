@@ -60,6 +60,9 @@ impl Keytab {
             return Ok(entry.principal.clone());
         }
         let name = name.map_or_else(|| "any principal".to_owned(), Principal::to_string);
+        if own().any(|entry| Cipher::of_number(entry.cipher).is_some()) {
+            return Err(format!("has an AES key of the wrong length for {name}: export the keytab again"));
+        }
         if own().next().is_some() {
             let ciphers = listed(own().map(|entry| Cipher::name_of(entry.cipher)));
             return Err(format!(

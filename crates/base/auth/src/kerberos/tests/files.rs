@@ -19,6 +19,14 @@ fn keytab_finds_a_principal_with_or_without_its_realm() {
 }
 
 #[test]
+fn aes_key_of_the_wrong_length_is_not_called_unsupported() {
+    // The principal a@R, a name type and a time, version 1, the type aes128-cts-hmac-sha1-96, and a key of one byte.
+    let entry = [&b"\0\x01\0\x01R\0\x01a"[..], &[0; 8], b"\x01\0\x11\0\x01k"].concat();
+    let keytab = Keytab::parse(&[&[5, 2, 0, 0, 0, 22][..], &entry].concat()).unwrap();
+    assert!(keytab.find(None, None).unwrap_err().starts_with("has an AES key of the wrong length"));
+}
+
+#[test]
 fn file_of_another_kind_is_refused() {
     assert!(Keytab::parse(CACHE).is_none());
     assert!(Keytab::parse(&KEYTAB[..40]).is_none());
