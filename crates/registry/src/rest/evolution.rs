@@ -109,6 +109,13 @@ impl Candidate {
         imports.and_then(|_| self.parsed.validate()).map_err(|error| invalid(&self.version, &error))
     }
 
+    /// Checks that the text to store can be parsed. Printing can take a text that is near a limit of the parser beyond it.
+    pub(super) fn check_readable(&self, call: &Call<'_>) -> Result<(), RestError> {
+        parse_stored(call, &self.version).map(drop).map_err(|error| {
+            RestError::InvalidSchema(format!("The schema cannot be read in the form in which it is stored. {error}"))
+        })
+    }
+
     /// Returns the newest of these versions with the same content, else the newest with the same meaning.
     pub(super) fn find<'v>(
         &self,

@@ -128,6 +128,19 @@ fn schema_that_no_record_can_hold_is_refused_unparsed() {
 }
 
 #[test]
+fn schema_whose_stored_form_is_beyond_a_limit_of_the_parser_is_refused() {
+    let register = |depth: usize, expected: &str| {
+        let types = r#"syntax = "proto3"; import "google/protobuf/descriptor.proto";
+            message M { M b = 1; int32 c = 2; } extend google.protobuf.FileOptions { M a = 50000; }"#;
+        let schema = format!("{types} option (a){}.c = 1;", ".b".repeat(depth));
+        let body = json!({ "schemaType": "PROTOBUF", "schema": schema });
+        World::default().call("POST", &format!("/subjects/a/versions?normalize=true {body} => {expected}"))
+    };
+    assert_eq!(register(30, r#"{"id":1}"#), Ok(()));
+    assert_eq!(register(31, "error 42201 the form in which it is stored"), Ok(()));
+}
+
+#[test]
 fn deposed_writer_sees_that_its_id_was_taken() {
     let version = |subject: &str, schema: &str| {
         Record::version(

@@ -49,6 +49,7 @@ pub(in crate::rest) fn register(call: &Call<'_>) -> Decided {
             return Err(RestError::InvalidSchema("Version is not one more than previous version".to_owned()));
         }
     }
+    candidate.check_readable(call)?;
     add(call, &Version { number, id: choose_id(call.store, &candidate.version, id)?, ..candidate.version })
 }
 
