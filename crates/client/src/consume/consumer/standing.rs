@@ -119,7 +119,7 @@ impl Consumer {
 
     /// Returns the member in whose name a transaction may commit what the application has read, None if it may not. That is so
     /// while the member is outside of its group, and while an [`Event::Lost`](crate::Event::Lost) waits: others may read
-    /// the same records then.
+    /// the same records then. A consumer without events sees such a loss when it next asks for records.
     #[must_use]
     pub fn committer(&self) -> Option<GroupMember> {
         let desk = self.shared.desk.as_ref()?;
