@@ -188,6 +188,33 @@ pub trait Disk: Send + Sync {
         Ok(Some(bytes))
     }
 
+    /// Creates a directory and its parents and syncs their directory entries. Otherwise a power loss could remove the whole
+    /// directory with the synced files in it.
+    fn create_dir_durably(&self, path: &Path) -> io::Result<()> {
+        let mut missing = Vec::new();
+        for dir in path.ancestors() {
+            if dir.as_os_str().is_empty() || self.stat(dir)?.is_some() {
+                break;
+            }
+            missing.push(dir);
+        }
+        self.create_dir_all(path)?;
+        let sync_parent = |dir: &Path| match dir.parent() {
+            Some(parent) if !parent.as_os_str().is_empty() => self.sync_dir(parent),
+            Some(_) | None => self.sync_dir(Path::new(".")),
+        };
+        if missing.is_empty() {
+            // The process that created the directory may have died before it synced the parent. These errors mean that
+            // we cannot write to the parent, so we did not create the directory. squashfs answers with `InvalidInput`.
+            use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem};
+            return sync_parent(path).or_else(|error| match error.kind() {
+                PermissionDenied | ReadOnlyFilesystem | InvalidInput => Ok(()),
+                _ => Err(error),
+            });
+        }
+        missing.into_iter().try_for_each(sync_parent)
+    }
+
     /// Replaces a file in one step: `path.tmp` is written, synced when `durable`, renamed, and its directory synced.
     fn replace(&self, path: &Path, bytes: &[u8], durable: bool) -> io::Result<()> {
         let mut name = path.as_os_str().to_owned();

@@ -234,17 +234,15 @@ fn directory_id(chance: &dyn Chance, plan: &Plan, dir: &Path) -> Result<Uuid, Fo
 
 fn format_one(disk: &dyn Disk, plan: &Plan, dir: &Path, first: FirstMetadata<'_>) -> Result<(), FormatError> {
     let io = |error| FormatError::Io { path: dir.to_owned(), error };
-    disk.create_dir_all(dir).map_err(io)?;
+    disk.create_dir_durably(dir).map_err(io)?;
     let directory_id = Some(first.directory_id);
     if plan.controller && dir == plan.metadata_dir {
         write_first_metadata(disk, plan, dir, first)?;
+        // A directory with `meta.properties` counts as formatted, so the snapshot's directory is on the device before it.
+        disk.sync_dir(dir).map_err(io)?;
     }
     let meta = MetaProperties { cluster_id: plan.cluster_id.clone(), node_id: plan.node_id.0, directory_id };
-    disk.replace(&dir.join(META_PROPERTIES), meta.write().as_bytes(), true).map_err(io)?;
-    match dir.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => disk.sync_dir(parent).map_err(io),
-        Some(_) | None => disk.sync_dir(Path::new(".")).map_err(io),
-    }
+    disk.replace(&dir.join(META_PROPERTIES), meta.write().as_bytes(), true).map_err(io)
 }
 
 fn write_first_metadata(disk: &dyn Disk, plan: &Plan, dir: &Path, first: FirstMetadata<'_>) -> Result<(), FormatError> {

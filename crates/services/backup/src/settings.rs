@@ -101,7 +101,7 @@ impl BackupConfig {
     pub fn make_directory(&self, disk: &dyn Disk) -> Result<(), Fault> {
         let path = PathBuf::from(self.location.to_string());
         let Some(parent) = path.parent().filter(|_| path.is_absolute()) else { return Ok(()) };
-        let made = disk.sync_dir(parent).and_then(|()| disk.create_dir_all(&path)).and_then(|()| disk.sync_dir(parent));
+        let made = disk.sync_dir(parent).and_then(|()| disk.create_dir_durably(&path));
         if disk.stat(&path).is_ok_and(|found| found.is_some()) {
             return Ok(());
         }

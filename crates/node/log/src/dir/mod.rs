@@ -148,7 +148,7 @@ impl LogDir {
         let spares = Arc::new(Spares::new(host.disk.clone(), path, files_max));
         let host = Host { disk: spares.clone(), ..host.clone() };
         let disk = &*host.disk;
-        create_durably(disk, path).map_err(io_at(path))?;
+        disk.create_dir_durably(path).map_err(io_at(path))?;
         let lock = disk.lock_dir(path).map_err(|error| match error.kind() {
             io::ErrorKind::WouldBlock => DirError::Locked(path.to_owned()),
             _ => DirError::Io { path: path.join(".lock"), error },
@@ -438,30 +438,4 @@ fn read_text(disk: &dyn Disk, path: &Path) -> Result<Option<String>, DirError> {
 
 fn io_at(path: &Path) -> impl FnOnce(io::Error) -> DirError {
     move |error| DirError::Io { path: path.to_owned(), error }
-}
-
-/// Creates a directory and its parents and syncs their directory entries. Otherwise a power loss could remove the whole
-/// directory with its acknowledged records.
-fn create_durably(disk: &dyn Disk, path: &Path) -> io::Result<()> {
-    let mut missing = Vec::new();
-    for dir in path.ancestors() {
-        if dir.as_os_str().is_empty() || disk.stat(dir)?.is_some() {
-            break;
-        }
-        missing.push(dir);
-    }
-    disk.create_dir_all(path)?;
-    let parent_of = |dir: &Path| match dir.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => parent.to_owned(),
-        Some(_) | None => PathBuf::from("."),
-    };
-    if missing.is_empty() {
-        // The process that created the directory may have died before it synced the parent. If we have no permission to
-        // open the parent, we did not create the directory.
-        return disk.sync_dir(&parent_of(path)).or_else(|error| match error.kind() {
-            io::ErrorKind::PermissionDenied => Ok(()),
-            _ => Err(error),
-        });
-    }
-    missing.into_iter().try_for_each(|dir| disk.sync_dir(&parent_of(dir)))
 }

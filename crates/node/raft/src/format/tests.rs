@@ -6,7 +6,7 @@ use crate::{VersionedRecord, snapshot};
 use ottla_host::{Chance, Disk, WallClock, properties};
 use ottla_messages::records::metadata::MetadataRecord;
 use ottla_metadata::{BrokerConfig, Controller, Image};
-use ottla_sim::SimDisk;
+use ottla_sim::{Crash, SimDisk};
 use ottla_wire::batch::Batches;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -118,6 +118,23 @@ fn formatted_directory_is_refused_or_left_alone() {
     assert_eq!((after.skipped, after.formatted.len()), (vec![before.formatted[0].0.clone()], 1));
     plan.cluster_id = "another".to_owned();
     assert!(matches!(run(&disk, &plan), Err(FormatError::Foreign { .. })));
+}
+
+#[test]
+fn power_loss_leaves_a_directory_unformatted_or_whole() {
+    for (seed, operation) in (0..20).flat_map(|seed| (0..40).map(move |operation| (seed, operation))) {
+        let disk = SimDisk::new(seed);
+        disk.crash_at(operation, Crash::Power);
+        let has_finished = run(&disk, &plan(standalone())).is_ok();
+        disk.crash(Crash::Power);
+        disk.restart();
+
+        let exists = |path: &Path| disk.stat(path).unwrap().is_some();
+        let is_formatted = exists(Path::new("/data/a/meta.properties"));
+        assert!(is_formatted || !has_finished, "seed {seed}, operation {operation}");
+        assert!(exists(&checkpoint()) || !is_formatted, "seed {seed}, operation {operation}");
+        assert!(has_finished || operation < 39, "formatting has more steps than were interrupted");
+    }
 }
 
 #[test]

@@ -214,7 +214,7 @@ impl RestCatalog {
             Some(folder) => folder,
             None => {
                 if location.starts_with('/') {
-                    let made = self.host.disk.create_dir_all(location.as_ref());
+                    let made = self.host.disk.create_dir_durably(location.as_ref());
                     made.map_err(|error| TableError::Refused(format!("create {location}: {error}")))?;
                 }
                 Folder::open(&self.host, &location, vended.as_ref().unwrap_or(&self.store))

@@ -109,7 +109,7 @@ async fn prepare(host: &Host, config: &LakeConfig, member: &Member, client: &Cli
     let refused = |fault: ottla_host::setting::Fault| TableError::Refused(fault.0);
     if let Some(path) = config.location().filter(|_| config.makes_directory) {
         host.disk
-            .create_dir_all(path.as_ref())
+            .create_dir_durably(path.as_ref())
             .map_err(|error| TableError::Refused(format!("create {path}: {error}; set {LOCATION}")))?;
     }
     let lake =

@@ -183,7 +183,7 @@ impl StorageSettings {
             (Backend::Directory(root), Layout::Local) => {
                 // `LocalTieredStorage` makes its directory, whereas the plug-in requires one.
                 host.disk
-                    .create_dir_all(root)
+                    .create_dir_durably(root)
                     .map_err(|error| Fault(format!("create {DIR} {}: {error}", root.display())))?;
                 Ok(Arc::new(Directory::new(host, root.clone())))
             }

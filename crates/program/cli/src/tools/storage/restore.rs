@@ -74,7 +74,7 @@ pub(super) fn begin(
     let platform = platform::read(runtime, config, restored.former.as_deref(), &plan.cluster_id)?;
     if let Some(dir) = config.log_dirs.first().map(Path::new).filter(|_| config.roles.broker) {
         let write = || {
-            host.disk.create_dir_all(dir)?;
+            host.disk.create_dir_durably(dir)?;
             host.disk.open(&dir.join(MARKER), Open::Create)?;
             host.disk.sync_dir(dir)?;
             seed::write(&*host.disk, dir, config.node_id, &restored, &platform)
