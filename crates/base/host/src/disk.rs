@@ -205,10 +205,10 @@ pub trait Disk: Send + Sync {
         };
         if missing.is_empty() {
             // The process that created the directory may have died before it synced the parent. These errors mean that
-            // we cannot write to the parent, so we did not create the directory. squashfs answers with `InvalidInput`.
-            use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem};
+            // the parent is closed to us or cannot be synced at all, as above a mount point in a read-only image.
+            use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
             return sync_parent(path).or_else(|error| match error.kind() {
-                PermissionDenied | ReadOnlyFilesystem | InvalidInput => Ok(()),
+                PermissionDenied | ReadOnlyFilesystem | InvalidInput | Unsupported => Ok(()),
                 _ => Err(error),
             });
         }
