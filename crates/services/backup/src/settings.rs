@@ -7,6 +7,7 @@ use ottla_mirror::settings::Patterns;
 use ottla_objects::cipher::PairFiles;
 use ottla_objects::{Location, StoreSettings};
 use std::collections::BTreeMap;
+use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -101,10 +102,10 @@ impl BackupConfig {
     pub fn make_directory(&self, disk: &dyn Disk) -> Result<(), Fault> {
         let path = PathBuf::from(self.location.to_string());
         let Some(parent) = path.parent().filter(|_| path.is_absolute()) else { return Ok(()) };
-        let made = disk.sync_dir(parent).and_then(|()| disk.create_dir_durably(&path));
-        if disk.stat(&path).is_ok_and(|found| found.is_some()) {
-            return Ok(());
-        }
+        let made = disk.stat(parent).and_then(|found| match found {
+            Some(_) => disk.create_dir_durably(&path),
+            None => Err(io::Error::new(io::ErrorKind::NotFound, "that directory does not exist; create or mount it")),
+        });
         made.map_err(|error| {
             Fault(format!("the directory {} cannot be made in {}: {error}", path.display(), parent.display()))
         })
@@ -164,10 +165,30 @@ impl BackupConfig {
 #[cfg(test)]
 mod tests {
     use super::BackupConfig;
+    use ottla_host::Disk;
+    use ottla_sim::{Crash, SimDisk};
+    use std::path::Path;
 
     fn fault(words: &str) -> Option<String> {
         let lines: String = words.split(' ').map(|word| format!("ottla.backup.{word}\n")).collect();
         BackupConfig::read(&ottla_host::properties::parse(&lines).unwrap()).err().map(|fault| fault.0)
+    }
+
+    #[test]
+    fn directory_is_made_only_in_an_existing_parent_and_survives_a_power_loss() {
+        let settings = [("ottla.backup.location".to_owned(), "/mnt/backup".to_owned())].into();
+        let config = BackupConfig::read(&settings).unwrap().unwrap();
+        for seed in 0..20 {
+            let disk = SimDisk::new(seed);
+            assert!(config.make_directory(&disk).unwrap_err().0.ends_with("create or mount it"));
+            assert!(disk.stat(Path::new("/mnt")).unwrap().is_none());
+
+            disk.create_dir_durably(Path::new("/mnt")).unwrap();
+            config.make_directory(&disk).unwrap();
+            disk.crash(Crash::Power);
+            disk.restart();
+            assert!(disk.stat(Path::new("/mnt/backup")).unwrap().is_some(), "seed {seed}");
+        }
     }
 
     #[test]

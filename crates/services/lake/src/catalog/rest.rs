@@ -213,7 +213,7 @@ impl RestCatalog {
         let folder = match self.lake.as_ref().filter(|_| vended.is_none()).and_then(|lake| lake.at(&location)) {
             Some(folder) => folder,
             None => {
-                if location.starts_with('/') && !matches!(self.host.disk.stat(location.as_ref()), Ok(Some(_))) {
+                if location.starts_with('/') {
                     let made = self.host.disk.create_dir_durably(location.as_ref());
                     made.map_err(|error| TableError::Refused(format!("create {location}: {error}")))?;
                 }
