@@ -180,8 +180,10 @@ mod tests {
             has_demo: false,
             program: "target/release/ottla",
         };
-        let expected = "\
-ottla 0.1.0 · Kafka 4.4 protocol · ready in 21 ms · 14 MB
+        let expected = concat!(
+            "ottla ",
+            env!("CARGO_PKG_VERSION"),
+            " · Kafka 4.4 protocol · ready in 21 ms · 14 MB
   REST proxy  http://localhost:8082
   Connect     left out: java has port 8083
   broker      localhost:9092   this machine only; --listen 0.0.0.0:9092 opens it
@@ -191,7 +193,8 @@ ottla 0.1.0 · Kafka 4.4 protocol · ready in 21 ms · 14 MB
   build       unoptimized
 try   target/release/ottla console-producer --topic hello
       target/release/ottla console-consumer --topic hello --from-beginning
-Ctrl-C stops cleanly";
+Ctrl-C stops cleanly"
+        );
         assert_eq!(banner.to_string(), expected);
     }
 }

@@ -139,15 +139,18 @@ mod tests {
             has_demo: false,
             program: "ottla".to_owned(),
         };
-        let expected = "\
-ottla 0.1.0 · Kafka 4.4 protocol · 3 nodes ready in 800 ms
+        let expected = concat!(
+            "ottla ",
+            env!("CARGO_PKG_VERSION"),
+            " · Kafka 4.4 protocol · 3 nodes ready in 800 ms
   node 1      localhost:9092   process 4711   ./ottla-data-1
   node 2      localhost:9094   process 4712   ./ottla-data-2
   node 3      localhost:9096   process 4713   ./ottla-data-3
   cluster     5L6g3nShT-eMCtK, new
 try   ottla console-producer --topic hello --bootstrap-server localhost:9092,localhost:9094,localhost:9096
       kill -9 4713     the others go on
-Ctrl-C stops all of them cleanly";
+Ctrl-C stops all of them cleanly"
+        );
         assert_eq!(banner.to_string(), expected);
         let of_two = Banner { nodes: &nodes[..2], processes: vec![4711, 4712], ..banner }.to_string();
         assert!(of_two.contains("both nodes must run") && !of_two.contains("kill"), "{of_two}");
