@@ -45,4 +45,5 @@ def daily_work(node: Node) -> None:
         wait_for_copy(copy, "a\nb\na\nb\n")
         _run(worker, "apply -", f"{config}file={copy}/missing")
         until("the status has the error", lambda: "missing" in _run(worker, "status out").stdout.partition("Last error")[2])
-        contains(node.attempt("health").stdout, "The connector out has failed")
+        # Between its restarts, the task is FAILED for a few seconds.
+        until("health names the connector", lambda: "The connector out has failed" in node.attempt("health").stdout)

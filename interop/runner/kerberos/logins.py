@@ -131,7 +131,7 @@ def keytab_is_read_again(domain: Domain) -> None:
     domain.create(domain.node, domain.alice)
     processes.output(domain.kcat(former, "-L"))
     domain.realm.admin("ktremove", "-k", domain.keytab, SERVICE, "old")
-    fails(domain.kcat(former, "-L", "-m", "1"), "invalid credentials")
+    fails(domain.kcat(former, "-L"), "invalid credentials")
     logs(domain.node, "the keytab has no key of version 1")
     keys = domain.keytab.read_bytes()
     domain.keytab.write_bytes(keys[:20])

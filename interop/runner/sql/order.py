@@ -40,6 +40,11 @@ class OrderStory:
             CREATE STREAM met AS SELECT o.item AS item, n, price FROM orders o JOIN changes c WITHIN 1 SECOND GRACE PERIOD 0 SECONDS ON o.item = c.item""")
         self.site.until_rows("SELECT * FROM met", [("tea", n, (n + 1) // 10 * 10) for n in range(ORDERS - 1) if n % 10 in (0, 9)])
 
+    def null_group(self) -> None:
+        self.site.sql(f"""{STREAM.format("unnamed")} CREATE TABLE by_item AS SELECT item, SUM(n) AS total FROM unnamed GROUP BY item;
+            INSERT INTO unnamed (id, n) VALUES ('a', 1)""")
+        until("the row is counted", lambda: "1 that were late or had no key" in (self.site.queries()["BY_ITEM"]["NOTE"] or ""), self.site.queries)
+
     def two_left_joins(self) -> None:
         """The second window is shorter than the wait of the unpaid order in the first."""
         start_ms = (int(time.time()) - 6 * 3600) * 1000
@@ -147,7 +152,7 @@ class OrderStory:
         self.site.sql("INSERT INTO signed VALUES ('a', 'tea', 1); INSERT INTO visits VALUES ('a', 'tea', 0)")
         for result in "visited", "visited_sum":
             self.site.until_rows(f"SELECT * FROM {result}", [("a", 1)])
-        name = self._pause("SIGNED_LAST")
+        name = self.site.pause("SIGNED_LAST")
         self.site.sql("INSERT INTO signed VALUES ('b', 'tea', 2); INSERT INTO visits VALUES ('b', 'tea', 0)")
         for result in "VISITED", "VISITED_SUM":
             equal(self._state_with_note(result, f"It waits for the query {name}"), "RUNNING")
@@ -219,14 +224,7 @@ class OrderStory:
         self.site.sql(f"""{STREAM.format(source)} INSERT INTO {source} VALUES ('a', 'tea', 1);
             CREATE TABLE {result} AS SELECT id, SUM(n) AS total FROM {source} GROUP BY id""")
         self.site.until_rows(f"SELECT total FROM {result}", [(1,)])
-        return self._pause(result)
-
-    def _pause(self, result: str) -> str:
-        """Returns the name of the query, whose task has stopped."""
-        self.site.sql(f"PAUSE {result}")
-        name: str = self.site.queries()[result]["QUERY"]
-        until(f"the task of {name} has paused", lambda: self.site.workers[0].call("GET", f"/connectors/{name}/tasks/0/status").body["state"] == "PAUSED")
-        return name
+        return self.site.pause(result)
 
     def _failure(self, source: str) -> str:
         result = f"{source}_sum".upper()
@@ -240,6 +238,7 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
     story = OrderStory(folder)
     return {"each record of a backlog in three partitions meets the row of its own time": story.join,
             "two streams of a backlog meet without a grace": story.join_of_streams,
+            "a row without a group is counted": story.null_group,
             "a row without a partner in one left join finds its partner in the next": story.two_left_joins,
             "a sum stays right when its source gets more partitions": story.more_partitions,
             "a query whose result was deleted stops": story.deleted_result,

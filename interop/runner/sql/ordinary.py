@@ -37,9 +37,6 @@ class OrdinaryStory:
         self.site.sql("DROP TABLE reader DELETE TOPIC; CREATE TABLE reader AS SELECT * FROM narrow")
         self.site.until_rows("SELECT n, price FROM reader", [(2 * LARGE, 180)])
 
-    def null_group(self) -> None:
-        until("the row is counted", lambda: "1 that were late or had no key" in (self.site.queries()["WIDE"]["NOTE"] or ""), self.site.queries)
-
     def quiet_week(self) -> None:
         until("all transactional ids have expired", lambda: "connect-" not in self.site.tool("transactions", "list"))
         self.site.sql("CREATE STREAM copied AS SELECT * FROM sales; INSERT INTO sales VALUES ('a', 1, 1)")
@@ -69,7 +66,6 @@ class OrdinaryStory:
 def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
     story = OrdinaryStory(folder)
     return {"a sum outgrows its argument, and a narrow one is widened in place": story.sums,
-            "a row without a group is counted": story.null_group,
             "a statement and a query go on after their transactional ids have expired": story.quiet_week,
             "a stream with any partitioner joins a table that a stream has given another key": story.rekeyed_table,
             "CREATE warns of columns that change events lack, and of the clock in a table": story.warnings}

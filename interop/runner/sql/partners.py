@@ -117,7 +117,7 @@ class PartnerStory:
 
     def present_rows(self) -> None:
         self.site.sql("CREATE TABLE counted AS SELECT item, COUNT(*) AS n FROM placed GROUP BY item")
-        name = self._pause("COUNTED")
+        name = self.site.pause("COUNTED")
         self.site.sql(f"""INSERT INTO placed (ROWTIME, id, item) VALUES ({self._ms(301)}, '6', 'rum');
             CREATE STREAM shares AS SELECT o.item AS item, n FROM placed o JOIN counted AS OF NOW c ON o.item = c.item""")
         self._until_note("SHARES", f"It waits for the query {name}")
@@ -172,20 +172,20 @@ class PartnerStory:
     def history_outlasts_its_join(self) -> None:
         """The table reads a backlog with several changes of a key while no stream joins it."""
         self.site.sql("DROP STREAM rated")
-        self._pause("UNMERGED")
+        self.site.pause("UNMERGED")
         self.site.sql(f"INSERT INTO rates (item, n, t) VALUES ('rum', 1, {self._ms(499)}), ('rum', 0, {self._ms(510)}); RESUME unmerged")
         self.site.until_rows("SELECT * FROM unmerged", [("rum", 0), ("tea", 0)])
         self.site.sql(f"CREATE STREAM rated_again AS {RATED.format('unmerged')}")
         self.site.until_rows("SELECT * FROM rated_again WHERE item = 'rum'", [("rum", 500, 1)])
 
     def gap_after_a_reset(self) -> None:
-        group = f"connect-{self._pause('NEWEST')}"
+        group = f"connect-{self.site.pause('NEWEST')}"
         reset = ("consumer-groups", "--group", group, "--reset-offsets", "--all-topics", "--to-latest", "--execute")
         until(f"{group} is reset", lambda: self.site.attempt(*reset).returncode == 0)
         contains(self.site.try_sql(RATED.format("newest")).stderr, "every change of their time")
         self.site.sql("RESUME newest")
         self._stops("STOPPED_AFTER_RESET", "NEWEST")
-        self._pause("NEWEST")
+        self.site.pause("NEWEST")
         until(f"{group} is deleted", lambda: self.site.attempt("consumer-groups", "--group", group, "--delete").returncode == 0)
         self.site.sql("TERMINATE newest")
         self._stops("STOPPED_WITHOUT_OFFSETS", "NEWEST")
@@ -193,13 +193,6 @@ class PartnerStory:
     def late_row_in_a_gap(self) -> None:
         self._load("trades", [("tea", 5)])
         self._until_note("FROM_NOW", "MERGED has not written every change")
-
-    def _pause(self, result: str) -> str:
-        """Returns the name of the query."""
-        self.site.sql(f"PAUSE {result}")
-        name: str = self.site.queries()[result]["QUERY"]
-        until(f"{name} has paused", lambda: self.site.workers[0].call("GET", f"/connectors/{name}/tasks/0/status").body["state"] == "PAUSED")
-        return name
 
     def _stops(self, name: str, table: str) -> None:
         contains(self.site.refused(f"CREATE STREAM {name} AS {RATED.format(table)}"), f"{table} has not written every change")

@@ -61,6 +61,13 @@ class SqlSite(Site):
 
         until(f"{', '.join(results)}: {state}", has_state, self.queries)
 
+    def pause(self, result: str) -> str:
+        """Returns the name of the query when its task has paused. `SHOW QUERIES` says PAUSED before that."""
+        self.sql(f"PAUSE {result}")
+        name: str = self.queries()[result]["QUERY"]
+        until(f"the task of {name} has paused", lambda: self.workers[0].call("GET", f"/connectors/{name}/tasks/0/status").body["state"] == "PAUSED")
+        return name
+
     def until_rows(self, select: str, wanted: Iterable[tuple[Any, ...]]) -> None:
         """Waits until a bare query over the result of a stored one returns exactly these rows, in any order."""
         expected = ordered(wanted)

@@ -30,6 +30,14 @@ class ViewStory:
     def _sell(self, shop: str, cents: object, partition: int = 0) -> None:
         self.site.produce("sales", [{"value": json.dumps({"shop": shop, "cents": cents}), "partition": partition}])
 
+    def _until_said(self, select: str, exit_code: int, text: str) -> None:
+        """A `SELECT` waits only a second for Connect to tell a view's state."""
+        def is_said() -> bool:
+            done = self.site.try_sql(select)
+            return done.returncode == exit_code and text in done.stderr
+
+        until(f"{select} says {text}", is_said, lambda: self.site.try_sql(select))
+
     def _until_totals(self, **totals: int) -> None:
         self.site.until_rows("SELECT shop, cents FROM totals", totals.items())
 
@@ -91,8 +99,8 @@ class ViewStory:
         site.tool("connectors", "--connect", f"http://{site.workers[0].id}", "pause", "totals")
         site.until_state("PAUSED", "TOTALS")
         for select in "SELECT cents FROM totals WHERE shop = 'a'", "SELECT * FROM best":
-            contains(site.try_sql(select).stderr, "The view TOTALS is paused. Its rows are")
-            contains(site.refused(f"SET 'select.stale.rows'='fail'; {select}"), "the view TOTALS is paused")
+            self._until_said(select, 0, "The view TOTALS is paused. Its rows are")
+            self._until_said(f"SET 'select.stale.rows'='fail'; {select}", 1, "the view TOTALS is paused")
         site.sql("RESUME totals")
         site.until_state("RUNNING", "TOTALS")
         equal(site.rows("SET 'select.stale.rows'='fail'; SELECT * FROM best"), [("a", 10)])
@@ -114,9 +122,8 @@ class ViewStory:
         site = self.site
         site.create_topic("stock", 1, "cleanup.policy=compact", "delete.retention.ms=0", "segment.ms=1", "min.cleanable.dirty.ratio=0")
         site.produce("stock", [{"key": item, "value": json.dumps({"pieces": pieces})} for item, pieces in (("nut", 1), ("bolt", 20))])
-        site.sql("CREATE MATERIALIZED VIEW pieces AS SELECT SUM(pieces) AS pieces FROM stock AS OF NOW; PAUSE pieces")
-        site.until_state("PAUSED", "PIECES")
-        site.tool("consumer-groups", "--delete", "--group", f"connect-{site.queries()['PIECES']['QUERY']}")
+        site.sql("CREATE MATERIALIZED VIEW pieces AS SELECT SUM(pieces) AS pieces FROM stock AS OF NOW")
+        site.tool("consumer-groups", "--delete", "--group", f"connect-{site.pause('PIECES')}")
         site.produce("stock", [{"key": "nut", "value": None}])
 
         def is_forgotten() -> bool:

@@ -67,7 +67,9 @@ class Story:
 
         def is_counted() -> bool:
             stored = sum(path.stat().st_size for path in self.root.glob("orders-*/0/*.log"))
-            return bool(re.search(rf"\t{stored / 1e6:.1f} MB\s+none seen\s+\d+ s ago", self._report()))
+            # The producer's timing decides the batches, and so whether the segment ends above or below 1 MB.
+            size = f"{stored / 1e6:.1f} MB" if stored >= 1e6 else f"{stored / 1e3:.1f} kB"
+            return bool(re.search(rf"\t{size}\s+none seen\s+\d+ s ago", self._report()))
         until("the report has the size of the objects", is_counted, self._report)
 
     def search(self) -> None:
