@@ -91,7 +91,12 @@ impl QueryWriter {
     fn aggregate(&self, value: &str) -> String {
         match self.below(6) {
             0 => format!("CAST(LEAST(SUM(CASE WHEN {value} = 3 THEN 1e18 ELSE {value} END), 100e0) AS BIGINT)"),
-            1 => format!("CAST(ROUND(1000 * {}({value}) + 0.1) AS BIGINT)", self.one_of(&["AVG", "VAR_POP", "MEDIAN"])),
+            // A view and a SELECT may differ in a double's last digits, which would decide a tie. The exact result's
+            // denominator is at most the square of the row count, so with this addend a tie takes thousands of rows.
+            1 => format!(
+                "CAST(ROUND(1000 * {}({value}) + 0.1234567) AS BIGINT)",
+                self.one_of(&["AVG", "VAR_POP", "MEDIAN"])
+            ),
             2 => format!("{}(DISTINCT {value})", self.one_of(&["COUNT", "SUM"])),
             _ => format!("{}({value})", self.one_of(&["MAX", "MIN", "SUM", "MODE"])),
         }
