@@ -13,7 +13,8 @@ use super::work::inflated_bytes_max;
 use crate::config::LogConfig;
 use crate::producers::Producers;
 use crate::segment::Segment;
-use crate::view::View;
+use crate::segment::aborted::AbortedTransaction;
+use crate::view::{ReadError, View};
 use ottla_host::reserves::MemoryUse;
 use ottla_wire::batch::{BatchError, ValidBatch};
 use ottla_wire::ids::Offset;
@@ -48,7 +49,7 @@ pub(super) struct HoleSearch {
 impl HoleSearch {
     pub(super) fn new(view: Arc<View>, originals: &[Arc<Segment>], config: &LogConfig) -> io::Result<HoleSearch> {
         let mut transactions = Transactions::default();
-        transactions.expect(view.aborted_transactions(view.start(), view.end()).map_err(io::Error::other)?);
+        transactions.expect(best_known_aborted(&view)?);
         let own = IntactBatches::new(originals);
         Ok(HoleSearch { view, own, is_compacted: config.compact, transactions, missing: BTreeMap::new(), hole: None })
     }
@@ -117,4 +118,21 @@ impl HoleSearch {
         }
         Ok(keyed)
     }
+}
+
+/// Returns the aborted transactions of a log. A damaged segment cannot prove an index, so its entries are taken as they are.
+///
+/// No reader gets them, because the replacements' index comes from the source's batches. A wrong entry can only refuse a source, or
+/// overlook a record that the source has lost too.
+fn best_known_aborted(view: &View) -> io::Result<Vec<AbortedTransaction>> {
+    let segments = view.segments();
+    let mut aborted = Vec::new();
+    for (at, segment) in segments.iter().enumerate() {
+        aborted.extend(match view.aborted_in(&segments[..=at], view.start().0) {
+            Err(ReadError::Damaged { .. }) => segment.unproven_aborted(view.home())?,
+            proven => proven.map_err(io::Error::other)?,
+        });
+    }
+    aborted.retain(|transaction| transaction.last_offset >= view.start());
+    Ok(aborted)
 }

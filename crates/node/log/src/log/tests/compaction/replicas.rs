@@ -126,14 +126,20 @@ fn crash_during_a_new_copy_leaves_the_former_log_or_the_whole_copy() {
     }
 }
 
-/// Overwrites `damaged` in the first batch. Offers `source`, and then the log's own batches for a segment, or `source` again for a
+/// Overwrites `damaged` in the first segment. Offers `source`, and then the log's own batches for a segment, or `source` again for a
 /// prefix. Returns the last step unless the log is repaired.
 fn repair(log: &mut Log, damaged: std::ops::Range<usize>, scope: RepairScope, source: &[u8]) -> Result<(), String> {
     let own: Vec<_> = (0..=log.view().end().0).map(|from| batches_without(log, &Vec::from_iter(0..from))).collect();
     let file = log.view().segments()[0].log_file(log.home()).unwrap();
     write_all_at(&*file, &vec![0xa5; damaged.len()], damaged.start as u64).unwrap();
-    let step = log.begin_verifying(Offset(0), VerifySource::PageCache).unwrap().unwrap().step().unwrap();
-    let VerifyStep::Damaged(damage) = step else { panic!("{step:?}") };
+    let mut verification = log.begin_verifying(Offset(0), VerifySource::PageCache).unwrap().unwrap();
+    let damage = loop {
+        match verification.step().unwrap() {
+            VerifyStep::Intact(_) => {}
+            VerifyStep::Damaged(damage) => break damage,
+            step => panic!("{step:?}"),
+        }
+    };
     let end = log.close_for_repair(&damage, scope, NOW).unwrap();
     let mut repair = log.begin_repair(&damage, scope, end).unwrap().unwrap();
     let mut step = repair.take(source).unwrap();
@@ -158,6 +164,29 @@ fn repair_accepts_only_the_gaps_that_compaction_can_leave() {
     }
     for lost in [1, 4, 5, 7, 8] {
         assert_eq!(outcome(&[lost]), Err(format!("{:?}", RepairStep::Hole(Offset(lost)))));
+    }
+}
+
+#[test]
+fn repair_needs_no_proof_of_the_damaged_segments_aborts() {
+    // The length, the format, the checksum, the attributes, the last offset, the producer and the first record.
+    const FIELDS: [usize; 7] = [8, 16, 17, 22, 23, 43, 61];
+    let intact = written(&World::new(compacted()));
+    let whole = batches_without(&intact, &[]);
+    let mut batch_start = 0;
+    for (_, batch) in StoredBatches::new(&whole).map(Result::unwrap) {
+        for byte in FIELDS.map(|field| batch_start + field) {
+            // An index is unproven after a start.
+            let world = World::new(compacted());
+            world.close(written(&world));
+            let mut log = world.open();
+            log.watermark_moved(log.view().end());
+
+            let without_aborted = batches_without(&intact, &[6]);
+            assert_eq!(repair(&mut log, byte..byte + 1, RepairScope::Prefix, &without_aborted), Ok(()), "byte {byte}");
+            assert_eq!(committed(&log, 900), committed(&intact, 900), "byte {byte}");
+        }
+        batch_start += batch.len();
     }
 }
 
