@@ -14,6 +14,7 @@ use crate::config::LogConfig;
 use crate::producers::Producers;
 use crate::segment::Segment;
 use crate::segment::aborted::AbortedTransaction;
+use crate::segment::scan::is_unreadable;
 use crate::view::{ReadError, View};
 use ottla_host::reserves::MemoryUse;
 use ottla_wire::batch::{BatchError, ValidBatch};
@@ -120,19 +121,19 @@ impl HoleSearch {
     }
 }
 
-/// Returns the aborted transactions of a log. A damaged segment cannot prove an index, so its entries are taken as they are.
+/// Returns the aborted transactions of a log. Entries that damage keeps from being proven are taken as they are.
 ///
-/// No reader gets them, because the replacements' index comes from the source's batches. A wrong entry can only refuse a source, or
-/// overlook a record that the source has lost too.
+/// No reader gets them, because the replacements' index comes from the source's batches. A wrong entry can refuse a good source, or
+/// accept one that has lost a record. That loss takes three faults: in the segment, in the index and in the source.
 fn best_known_aborted(view: &View) -> io::Result<Vec<AbortedTransaction>> {
     let segments = view.segments();
     let mut aborted = Vec::new();
     for (at, segment) in segments.iter().enumerate() {
         aborted.extend(match view.aborted_in(&segments[..=at], view.start().0) {
             Err(ReadError::Damaged { .. }) => segment.unproven_aborted(view.home())?,
+            Err(ReadError::Io(error)) if is_unreadable(&error) => segment.unproven_aborted(view.home())?,
             proven => proven.map_err(io::Error::other)?,
         });
     }
-    aborted.retain(|transaction| transaction.last_offset >= view.start());
     Ok(aborted)
 }

@@ -44,17 +44,23 @@ impl Transactions {
         }
     }
 
-    fn pass(&mut self, offset: i64) {
+    /// A transaction ends at its last offset even if no marker passes, because a repair cannot read a damaged one.
+    fn pass(&mut self, producer_id: i64, offset: i64) {
+        let has_ended = |aborted: &Aborted| aborted.transaction.last_offset.0 < offset;
         while let Some(entry) = self.ahead.first_entry().filter(|entry| entry.key().0 <= offset) {
             let transaction = entry.remove();
-            let begun = Aborted { transaction, has_batches: false };
-            self.aborted.entry(transaction.producer_id.0).or_insert(begun);
+            if self.aborted.get(&transaction.producer_id.0).is_none_or(has_ended) {
+                self.aborted.insert(transaction.producer_id.0, Aborted { transaction, has_batches: false });
+            }
+        }
+        if self.aborted.get(&producer_id).is_some_and(has_ended) {
+            self.aborted.remove(&producer_id);
         }
     }
 
     /// Takes in a batch of records that ends at `last_offset`. True if it belongs to an aborted transaction.
     pub(crate) fn pass_records(&mut self, producer_id: i64, is_transactional: bool, last_offset: i64) -> bool {
-        self.pass(last_offset);
+        self.pass(producer_id, last_offset);
         if !is_transactional {
             return false;
         }
@@ -68,7 +74,7 @@ impl Transactions {
 
     /// Takes in the marker at `offset` that ends a producer's transaction.
     pub(crate) fn pass_marker(&mut self, producer_id: i64, aborts: bool, offset: i64) -> Ended {
-        self.pass(offset);
+        self.pass(producer_id, offset);
         if !aborts {
             return if self.committed.remove(&producer_id) { Ended::Committed } else { Ended::Empty };
         }

@@ -6,11 +6,11 @@ use crate::LogConfig;
 use crate::compact::{RepairScope, RepairStep};
 use crate::log::tests::world::{NOW, World, mark, of};
 use crate::log::{Log, VerifySource};
-use crate::verify::VerifyStep;
+use crate::verify::{SegmentDamage, VerifyStep};
 use ottla_host::disk::write_all_at;
 use ottla_host::planted::{self, Bug};
 use ottla_host::{Disk as _, WallClock};
-use ottla_sim::Crash;
+use ottla_sim::{Crash, Fault};
 use ottla_wire::batch::{ControlKind, StoredBatches};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::io;
@@ -126,20 +126,33 @@ fn crash_during_a_new_copy_leaves_the_former_log_or_the_whole_copy() {
     }
 }
 
-/// Overwrites `damaged` in the first segment. Offers `source`, and then the log's own batches for a segment, or `source` again for a
-/// prefix. Returns the last step unless the log is repaired.
-fn repair(log: &mut Log, damaged: std::ops::Range<usize>, scope: RepairScope, source: &[u8]) -> Result<(), String> {
-    let own: Vec<_> = (0..=log.view().end().0).map(|from| batches_without(log, &Vec::from_iter(0..from))).collect();
+/// Overwrites bytes of the first segment, and returns what a verification finds.
+fn overwrite(log: &Log, damaged: std::ops::Range<usize>) -> SegmentDamage {
     let file = log.view().segments()[0].log_file(log.home()).unwrap();
     write_all_at(&*file, &vec![0xa5; damaged.len()], damaged.start as u64).unwrap();
     let mut verification = log.begin_verifying(Offset(0), VerifySource::PageCache).unwrap().unwrap();
-    let damage = loop {
+    loop {
         match verification.step().unwrap() {
             VerifyStep::Intact(_) => {}
-            VerifyStep::Damaged(damage) => break damage,
-            step => panic!("{step:?}"),
+            VerifyStep::Damaged(damage) => return damage,
+            VerifyStep::Done(_) => panic!("the damage was not found"),
         }
-    };
+    }
+}
+
+/// Returns [`written`] after a restart, when its transaction index is unproven.
+fn reopened(world: &World) -> Log {
+    world.close(written(world));
+    let mut log = world.open();
+    log.watermark_moved(log.view().end());
+    log
+}
+
+/// Overwrites `damaged`. Offers `source`, and then the log's own batches for a segment, or `source` again for a prefix. Returns the
+/// last step unless the log is repaired.
+fn repair(log: &mut Log, damaged: std::ops::Range<usize>, scope: RepairScope, source: &[u8]) -> Result<(), String> {
+    let own: Vec<_> = (0..=log.view().end().0).map(|from| batches_without(log, &Vec::from_iter(0..from))).collect();
+    let damage = overwrite(log, damaged);
     let end = log.close_for_repair(&damage, scope, NOW).unwrap();
     let mut repair = log.begin_repair(&damage, scope, end).unwrap().unwrap();
     let mut step = repair.take(source).unwrap();
@@ -176,18 +189,39 @@ fn repair_needs_no_proof_of_the_damaged_segments_aborts() {
     let mut batch_start = 0;
     for (_, batch) in StoredBatches::new(&whole).map(Result::unwrap) {
         for byte in FIELDS.map(|field| batch_start + field) {
-            // An index is unproven after a start.
-            let world = World::new(compacted());
-            world.close(written(&world));
-            let mut log = world.open();
-            log.watermark_moved(log.view().end());
-
+            let mut log = reopened(&World::new(compacted()));
             let without_aborted = batches_without(&intact, &[6]);
             assert_eq!(repair(&mut log, byte..byte + 1, RepairScope::Prefix, &without_aborted), Ok(()), "byte {byte}");
             assert_eq!(committed(&log, 900), committed(&intact, 900), "byte {byte}");
         }
         batch_start += batch.len();
     }
+}
+
+#[test]
+fn repair_begins_although_the_device_cannot_read_the_segment() {
+    let world = World::new(compacted());
+    let mut log = reopened(&world);
+    let damage = overwrite(&log, 61..62);
+    let end = log.close_for_repair(&damage, RepairScope::Prefix, NOW).unwrap();
+    world.disk.fail_next(Fault::ReadError, "0.log", u32::MAX);
+    assert!(log.begin_repair(&damage, RepairScope::Prefix, end).unwrap().is_some());
+}
+
+#[test]
+fn damaged_abort_marker_does_not_extend_its_transaction() {
+    let outcome = |missing: &[i64]| {
+        let mut log = written(&World::new(compacted()));
+        let marker_byte = batches_without(&log, &[7, 8, 9]).len() + 61;
+        // The producer of the aborted transaction commits a value of key 1 at offset 10.
+        append(&mut log, keyed(1..2, 2, Some(of(4, 1)))).unwrap();
+        mark(&mut log, of(4, -1), ControlKind::Commit);
+        close_with_key(&mut log, 9);
+        let source = batches_without(&log, missing);
+        repair(&mut log, marker_byte..marker_byte + 1, RepairScope::Prefix, &source)
+    };
+    assert_eq!(outcome(&[1, 6, 7]), Ok(()));
+    assert_eq!(outcome(&[6, 7, 10]), Err(format!("{:?}", RepairStep::Hole(Offset(10)))));
 }
 
 #[test]
