@@ -14,7 +14,7 @@ const SEARCH_BYTES: usize = 4096;
 /// A larger length counts as damaged. It exceeds the default of `socket.request.max.bytes`.
 const BATCH_BYTES_MAX: usize = 128 << 20;
 
-/// The batches of adjacent segments whose checksums are right, also those behind a damaged one.
+/// The batches of adjacent segments whose checksums are right and whose offsets ascend, also those behind a damaged one.
 #[derive(Debug)]
 pub(super) struct IntactBatches {
     segments: VecDeque<Arc<Segment>>,
@@ -39,10 +39,19 @@ impl IntactBatches {
             if let Some(header) = plausible_header(segment, &front) {
                 let bytes = read_stored(home, segment, self.at, header.size())?;
                 if bytes.len() == header.size() && header.verify(&bytes).is_ok() {
+                    let end = self.at + bytes.len() as u64;
+                    let behind = read_stored(home, segment, end, HEADER_SIZE)?;
+                    // No checksum covers the offsets. If two neighbours are out of order, either one may be damaged.
+                    if let Some(next) =
+                        plausible_header(segment, &behind).filter(|it| it.offset() <= header.last_offset())
+                    {
+                        self.at = end + next.size() as u64;
+                        continue;
+                    }
                     if header.last_offset().0 > last_offset {
                         break;
                     }
-                    self.at += bytes.len() as u64;
+                    self.at = end;
                     return Ok(Some(header.to_current(&bytes).map_err(io::Error::other)?.into_owned()));
                 }
             }

@@ -3,6 +3,8 @@
 use super::CompactError;
 use crate::home::Home;
 use crate::segment::Segment;
+use crate::segment::lookup::Found;
+use crate::segment::scan::is_unreadable;
 use ottla_host::File;
 use ottla_host::disk::read_exact_at;
 use ottla_wire::batch::{HEADER_SIZE, StoredHeader};
@@ -20,9 +22,14 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    /// The segment from a position on.
-    pub(crate) fn open(home: &Home, segment: &Segment, at: u64) -> io::Result<Source> {
-        Ok(Source { base: segment.base(), file: segment.log_file(home)?, at, end: segment.size() })
+    /// Opens a segment at the batch with the offset `from`.
+    pub(crate) fn open(home: &Home, segment: &Segment, from: i64) -> Result<Source, CompactError> {
+        let source = Source { base: segment.base(), file: segment.log_file(home)?, at: 0, end: segment.size() };
+        match segment.position_of(home, from).map_err(|error| source.read_failed(error))? {
+            Found::At(at) => Ok(Source { at, ..source }),
+            Found::Behind => Ok(Source { at: source.end, ..source }),
+            Found::Damaged(at) => Err(Source { at, ..source }.damaged("it is no batch".to_owned())),
+        }
     }
 
     /// Reads what comes next into `buffer`, at most `size` bytes, or more if the next batch is larger. The last batch may be
@@ -35,7 +42,7 @@ impl Source {
         if left == 0 {
             return Ok(false);
         }
-        read_exact_at(&*self.file, buffer, self.at)?;
+        read_exact_at(&*self.file, buffer, self.at).map_err(|error| self.read_failed(error))?;
         let needed = match StoredHeader::read(buffer) {
             Ok(header) => header.size(),
             Err(_) if buffer.len() < HEADER_SIZE => HEADER_SIZE,
@@ -47,7 +54,8 @@ impl Source {
         if needed > buffer.len() {
             let have = buffer.len();
             buffer.resize(needed, 0);
-            read_exact_at(&*self.file, &mut buffer[have..], self.at + have as u64)?;
+            read_exact_at(&*self.file, &mut buffer[have..], self.at + have as u64)
+                .map_err(|error| self.read_failed(error))?;
         }
         Ok(true)
     }
@@ -55,6 +63,11 @@ impl Source {
     /// Steps over bytes that were taken.
     pub(crate) fn advance(&mut self, bytes: usize) {
         self.at += bytes as u64;
+    }
+
+    /// A sector that the device cannot read is damage, which a repair replaces. Other errors fail the log directory.
+    pub(crate) fn read_failed(&self, error: io::Error) -> CompactError {
+        if is_unreadable(&error) { self.damaged(error.to_string()) } else { CompactError::Io(error) }
     }
 
     /// What is wrong with the batches at this place.

@@ -11,7 +11,6 @@ use crate::config::LogConfig;
 use crate::dir::journal::Awaited;
 use crate::dir::names::FileKind;
 use crate::segment::Segment;
-use crate::segment::lookup::Found;
 use crate::view::{ReadError, View};
 use ottla_host::WallClock;
 use ottla_host::planted::{self, Bug};
@@ -147,9 +146,9 @@ pub fn inflated_bytes_max(reserves: &Reserves) -> usize {
     INFLATED_BYTES_MAX.min(reserves.memory_for(MemoryUse::Compaction) / 2)
 }
 
-fn of_read(error: ReadError) -> CompactError {
+fn of_read(source: &Source, error: ReadError) -> CompactError {
     match error {
-        ReadError::Io(error) => CompactError::Io(error),
+        ReadError::Io(error) => source.read_failed(error),
         ReadError::Damaged { segment, position } => {
             CompactError::Damaged { segment, position, what: "its aborted transactions cannot be proven".to_owned() }
         }
@@ -227,18 +226,10 @@ impl Compaction {
 
     /// Begins to read segment `at`, from the batch with the offset `from` on.
     fn open(&mut self, at: usize, from: i64) -> Result<Source, CompactError> {
-        let segment = &self.segments[at];
-        let position = match segment.position_of(self.view.home(), from)? {
-            Found::At(position) => position,
-            Found::Behind => segment.size(),
-            Found::Damaged(position) => {
-                let (segment, what) = (Offset(segment.base()), "it is no batch".to_owned());
-                return Err(CompactError::Damaged { segment, position, what });
-            }
-        };
-        let source = Source::open(self.view.home(), segment, position)?;
+        let source = Source::open(self.view.home(), &self.segments[at], from)?;
         let upto = Offset(self.end_of(at));
-        self.transactions.expect(self.view.aborted_transactions(Offset(from), upto).map_err(of_read)?);
+        let aborted = self.view.aborted_transactions(Offset(from), upto).map_err(|error| of_read(&source, error))?;
+        self.transactions.expect(aborted);
         Ok(source)
     }
 

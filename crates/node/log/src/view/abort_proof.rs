@@ -15,7 +15,7 @@ use super::{ReadError, View, marker_at};
 use crate::producers::Facts;
 use crate::segment::aborted::{self, AbortedTransaction};
 use crate::segment::lookup::Found;
-use crate::segment::scan::{REPLAY, Scan, Stop};
+use crate::segment::scan::{REPLAY, Scan, Stop, is_unreadable};
 use crate::segment::{Segment, Tip};
 use ottla_host::cold;
 use ottla_host::disk::read_exact_at;
@@ -42,13 +42,12 @@ impl View {
         if !cold::may_wait() {
             return Err(cold::miss().into());
         }
-        if let Some(entries) = self.prove_recent_aborted(segment, start)? {
-            return Ok(entries);
-        }
-        let proven = self.prove_aborted(segments);
+        let recent = self.prove_recent_aborted(segment, start).transpose();
+        let proven = recent.unwrap_or_else(|| self.prove_aborted(segments));
         match &proven {
             Ok(_) if segment.has_rebuilt_aborted() => self.report_damage(Offset(segment.base())),
             Err(ReadError::Damaged { segment, .. }) => self.report_damage(*segment),
+            Err(ReadError::Io(error)) if is_unreadable(error) => self.report_damage(Offset(segment.base())),
             Ok(_) | Err(_) => {}
         }
         proven

@@ -2,11 +2,11 @@
 
 use super::crashes::{append, keyed, newest};
 use super::{RETENTION_MS, committed, compact, compacted, flush, limits};
-use crate::LogConfig;
-use crate::compact::{RepairScope, RepairStep};
+use crate::compact::{CompactError, RepairScope, RepairStep};
 use crate::log::tests::world::{NOW, World, mark, of};
 use crate::log::{Log, VerifySource};
 use crate::verify::{SegmentDamage, VerifyStep};
+use crate::{DamageSink, LogConfig};
 use ottla_host::disk::write_all_at;
 use ottla_host::planted::{self, Bug};
 use ottla_host::{Disk as _, WallClock};
@@ -16,6 +16,7 @@ use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
+use std::sync::mpsc;
 
 /// Returns a synced log with one record at each offset:
 ///
@@ -127,9 +128,9 @@ fn crash_during_a_new_copy_leaves_the_former_log_or_the_whole_copy() {
 }
 
 /// Overwrites bytes of the first segment, and returns what a verification finds.
-fn overwrite(log: &Log, damaged: std::ops::Range<usize>) -> SegmentDamage {
+fn overwrite(log: &Log, (at, bytes): (usize, &[u8])) -> SegmentDamage {
     let file = log.view().segments()[0].log_file(log.home()).unwrap();
-    write_all_at(&*file, &vec![0xa5; damaged.len()], damaged.start as u64).unwrap();
+    write_all_at(&*file, bytes, at as u64).unwrap();
     let mut verification = log.begin_verifying(Offset(0), VerifySource::PageCache).unwrap().unwrap();
     loop {
         match verification.step().unwrap() {
@@ -148,9 +149,9 @@ fn reopened(world: &World) -> Log {
     log
 }
 
-/// Overwrites `damaged`. Offers `source`, and then the log's own batches for a segment, or `source` again for a prefix. Returns the
+/// Writes `damaged` at its position. Offers `source`, and then the log's own batches for a segment, or `source` again for a prefix. Returns the
 /// last step unless the log is repaired.
-fn repair(log: &mut Log, damaged: std::ops::Range<usize>, scope: RepairScope, source: &[u8]) -> Result<(), String> {
+fn repair(log: &mut Log, damaged: (usize, &[u8]), scope: RepairScope, source: &[u8]) -> Result<(), String> {
     let own: Vec<_> = (0..=log.view().end().0).map(|from| batches_without(log, &Vec::from_iter(0..from))).collect();
     let damage = overwrite(log, damaged);
     let end = log.close_for_repair(&damage, scope, NOW).unwrap();
@@ -170,7 +171,7 @@ fn repair_accepts_only_the_gaps_that_compaction_can_leave() {
     let outcome = |missing: &[i64]| {
         let mut log = written(&World::new(compacted()));
         let source = batches_without(&log, missing);
-        repair(&mut log, 0..70, RepairScope::Prefix, &source)
+        repair(&mut log, (0, &[0xa5; 70]), RepairScope::Prefix, &source)
     };
     for compacted in [&[][..], &[3], &[6], &[6, 7], &[2], &[2, 8]] {
         assert_eq!(outcome(compacted), Ok(()), "{compacted:?}");
@@ -191,7 +192,7 @@ fn repair_needs_no_proof_of_the_damaged_segments_aborts() {
         for byte in FIELDS.map(|field| batch_start + field) {
             let mut log = reopened(&World::new(compacted()));
             let without_aborted = batches_without(&intact, &[6]);
-            assert_eq!(repair(&mut log, byte..byte + 1, RepairScope::Prefix, &without_aborted), Ok(()), "byte {byte}");
+            assert_eq!(repair(&mut log, (byte, &[0xa5]), RepairScope::Prefix, &without_aborted), Ok(()), "byte {byte}");
             assert_eq!(committed(&log, 900), committed(&intact, 900), "byte {byte}");
         }
         batch_start += batch.len();
@@ -199,13 +200,62 @@ fn repair_needs_no_proof_of_the_damaged_segments_aborts() {
 }
 
 #[test]
-fn repair_begins_although_the_device_cannot_read_the_segment() {
+fn flipped_offset_makes_no_hole_in_a_compacted_source() {
+    let intact = written(&World::new(compacted()));
+    for (offset, bit) in (0..10).flat_map(|offset| (0..4).map(move |bit| (offset, bit))) {
+        let lowest_byte = batches_without(&intact, &Vec::from_iter(offset..10)).len() + 7;
+        let flipped = [u8::try_from(offset).unwrap() ^ (1 << bit)];
+        for compacted_away in [&[][..], &[2, 3], &[6, 7]] {
+            let mut log = written(&World::new(compacted()));
+            let source = batches_without(&intact, compacted_away);
+            let outcome = repair(&mut log, (lowest_byte, &flipped), RepairScope::Prefix, &source);
+            assert_eq!(outcome, Ok(()), "{offset} as {flipped:?}, without {compacted_away:?}");
+            assert_eq!(newest(&log), newest(&intact));
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Reports(mpsc::Sender<Offset>);
+
+impl DamageSink for Reports {
+    fn report(&self, offset: Offset) {
+        self.0.send(offset).unwrap();
+    }
+}
+
+#[test]
+fn unreadable_segment_is_damage_for_the_proof_of_aborts_and_the_cleaner() {
+    for is_proven in [false, true] {
+        let world = World::new(compacted());
+        let mut log = reopened(&world);
+        let (sender, reports) = mpsc::channel();
+        log.view().set_damage_sink(Box::new(Reports(sender)));
+        let end = log.view().end();
+        if is_proven {
+            log.view().aborted_transactions(Offset(0), end).unwrap();
+        }
+        log.roll(NOW).unwrap();
+        flush(&mut log).unwrap();
+        let plan = log.plan_compaction(end, NOW).unwrap().unwrap();
+        world.disk.fail_next(Fault::ReadError, "00.log", u32::MAX);
+        assert_eq!(log.view().aborted_transactions(Offset(0), end).is_ok(), is_proven);
+        assert_eq!(reports.try_recv().ok(), (!is_proven).then_some(Offset(0)));
+        let failure = log.begin_compaction(plan, end, limits(100), NOW).step().err();
+        assert!(matches!(failure, Some(CompactError::Damaged { segment: Offset(0), .. })), "{failure:?}");
+    }
+}
+
+#[test]
+fn repair_gets_ready_although_the_device_cannot_read_the_segment() {
     let world = World::new(compacted());
     let mut log = reopened(&world);
-    let damage = overwrite(&log, 61..62);
+    let source = batches_without(&log, &[6]);
+    let damage = overwrite(&log, (61, &[0xa5]));
     let end = log.close_for_repair(&damage, RepairScope::Prefix, NOW).unwrap();
-    world.disk.fail_next(Fault::ReadError, "0.log", u32::MAX);
-    assert!(log.begin_repair(&damage, RepairScope::Prefix, end).unwrap().is_some());
+    world.disk.fail_next(Fault::ReadError, "00.log", u32::MAX);
+    let mut repair = log.begin_repair(&damage, RepairScope::Prefix, end).unwrap().unwrap();
+    assert!((0..2).any(|_| matches!(repair.take(&source).unwrap(), RepairStep::Ready(_))));
 }
 
 #[test]
@@ -218,7 +268,7 @@ fn damaged_abort_marker_does_not_extend_its_transaction() {
         mark(&mut log, of(4, -1), ControlKind::Commit);
         close_with_key(&mut log, 9);
         let source = batches_without(&log, missing);
-        repair(&mut log, marker_byte..marker_byte + 1, RepairScope::Prefix, &source)
+        repair(&mut log, (marker_byte, &[0xa5]), RepairScope::Prefix, &source)
     };
     assert_eq!(outcome(&[1, 6, 7]), Ok(()));
     assert_eq!(outcome(&[6, 7, 10]), Err(format!("{:?}", RepairStep::Hole(Offset(10)))));
@@ -231,7 +281,7 @@ fn repaired_segment_gets_no_value_back_whose_tombstone_is_purged() {
     let is_as_before = |byte: usize| {
         let mut log = purged(&World::new(compacted()));
         let before = newest(&log);
-        repair(&mut log, byte..byte + 1, RepairScope::Segment, &batches_without(&uncompacted, &[])).is_ok()
+        repair(&mut log, (byte, &[0xa5]), RepairScope::Segment, &batches_without(&uncompacted, &[])).is_ok()
             && newest(&log) == before
     };
     assert!((0..80).all(is_as_before));
