@@ -51,10 +51,16 @@ impl ReplicaWorld {
         world
     }
 
-    /// Commits an offset of the group `g` at whichever broker coordinates it.
+    /// Commits an offset of the group `g` and of another one. A start corrects an epoch only if two batches contradict it.
     async fn commit(&self, offset: i64) {
+        self.commit_for("other", offset).await;
+        self.commit_for("g", offset).await;
+    }
+
+    /// Commits an offset at whichever broker coordinates the group.
+    async fn commit_for(&self, group: &str, offset: i64) {
         for attempt in 0..60 {
-            if commit_at(&self.cluster, 1 + attempt % 3, "g", offset).await == ErrorCode::NONE {
+            if commit_at(&self.cluster, 1 + attempt % 3, group, offset).await == ErrorCode::NONE {
                 return;
             }
             self.cluster.sim.sleep(SECOND / 2).await;
