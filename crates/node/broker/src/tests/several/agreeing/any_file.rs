@@ -10,6 +10,9 @@ use crate::tests::several::separate::start_controller;
 use crate::tests::several::{DIR, SECOND};
 use ottla_client::admin::{Acl, Operation, ResourceKind};
 use ottla_host::disk::{Open, write_all_at};
+use ottla_log::dir::checkpoint::read_epochs;
+use ottla_log::dir::names::LEADER_EPOCHS;
+use ottla_log::epochs::Epochs;
 use ottla_messages::alter_client_quotas::{AlterClientQuotasRequest, OpData, RequestEntityData, RequestEntryData};
 use ottla_messages::offset_fetch::OffsetFetchRequest;
 use ottla_metadata::ConfigResource;
@@ -17,7 +20,7 @@ use ottla_metadata::internal::{OFFSETS, TRANSACTIONS};
 use ottla_sim::{Crash, Random, Sim, seeds};
 use ottla_wire::ErrorCode;
 use ottla_wire::batch::StoredBatches;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Clients are super users, and brokers log in to each other as `User:node`.
 const GUARDED: [(&str, &str); 4] = [
@@ -28,7 +31,7 @@ const GUARDED: [(&str, &str); 4] = [
 ];
 /// The ends of the names of all files that have content.
 const SUFFIXES: [&str; 8] =
-    [".log", ".log", ".index", ".timeindex", ".txnindex", ".snapshot", "leader-epoch-checkpoint", "partition.metadata"];
+    [".log", ".log", ".index", ".timeindex", ".txnindex", ".snapshot", LEADER_EPOCHS, "partition.metadata"];
 
 impl ReplicaWorld {
     async fn guarded(sim: Sim, settings: &[(&'static str, &'static str)]) -> ReplicaWorld {
@@ -51,16 +54,10 @@ impl ReplicaWorld {
         world
     }
 
-    /// Commits an offset of the group `g` and of another one. A start corrects an epoch only if two batches contradict it.
+    /// Commits an offset of the group `g` at whichever broker coordinates it.
     async fn commit(&self, offset: i64) {
-        self.commit_for("other", offset).await;
-        self.commit_for("g", offset).await;
-    }
-
-    /// Commits an offset at whichever broker coordinates the group.
-    async fn commit_for(&self, group: &str, offset: i64) {
         for attempt in 0..60 {
-            if commit_at(&self.cluster, 1 + attempt % 3, group, offset).await == ErrorCode::NONE {
+            if commit_at(&self.cluster, 1 + attempt % 3, "g", offset).await == ErrorCode::NONE {
                 return;
             }
             self.cluster.sim.sleep(SECOND / 2).await;
@@ -85,9 +82,12 @@ impl ReplicaWorld {
     fn flip_any(&self, random: &mut Random, id: usize, topic: &str, suffix: &str) {
         let disk = self.cluster.broker(id).host().disk;
         let dir = Path::new(DIR).join(format!("{topic}-0"));
-        let paths =
-            disk.list(&dir).unwrap().into_iter().filter(|it| it.name.ends_with(suffix)).map(|it| dir.join(it.name));
-        let mut files: Vec<_> = paths.map(|path| (disk.read(&path, 1 << 20).unwrap().unwrap(), path)).collect();
+        let read_files = |suffix: &str| {
+            let entries = disk.list(&dir).unwrap().into_iter().filter(|it| it.name.ends_with(suffix));
+            let paths = entries.map(|it| dir.join(it.name));
+            Vec::from_iter(paths.map(|path| (disk.read(&path, 1 << 20).unwrap().unwrap(), path)))
+        };
+        let mut files = read_files(suffix);
         files.retain(|(bytes, _)| !bytes.is_empty());
         let Some((bytes, path)) = files.get(random.index(files.len().max(1))) else { return };
         let mut positions: Vec<_> = (0..bytes.len()).collect();
@@ -100,11 +100,28 @@ impl ReplicaWorld {
             }
         }
         let (at, bit) = (positions[random.index(positions.len())], random.index(8));
+        let mut flipped = bytes.clone();
+        flipped[at] ^= 1 << bit;
+        if suffix == LEADER_EPOCHS && escapes_epoch_check(&flipped, at, &read_files(".log")) {
+            return;
+        }
         self.cluster.sim.tell(|| format!("bit {bit} of byte {at} flips in {} of broker {id}", path.display()));
         let file = disk.open(path, Open::Write).unwrap();
-        write_all_at(&*file, &[bytes[at] ^ (1 << bit)], at as u64).unwrap();
+        write_all_at(&*file, &flipped[at..=at], at as u64).unwrap();
         file.sync().unwrap();
     }
+}
+
+/// Returns whether the page on guarantees excludes a file of leader epochs whose byte `at` is wrong.
+fn escapes_epoch_check(file: &[u8], at: usize, segments: &[(Vec<u8>, PathBuf)]) -> bool {
+    let Ok(entries) = read_epochs(&String::from_utf8_lossy(file)) else { return false };
+    let epochs = Epochs::from_entries(entries);
+    let batches = segments.iter().flat_map(|(bytes, _)| StoredBatches::new(bytes).map_while(Result::ok));
+    let misfits = batches.filter(|(header, _)| {
+        [header.offset(), header.last_offset()].iter().any(|it| epochs.of_offset(*it) != Some(header.leader_epoch()))
+    });
+    let is_older_than_last_three = String::from_utf8_lossy(&file[at..]).lines().count() > 3;
+    is_older_than_last_three || misfits.count() == 1
 }
 
 async fn flips_and_moves(sim: Sim) {
