@@ -4,8 +4,9 @@ use super::results::{LatestResults, SuiteResult, result_of};
 use super::suites::SoakSuite;
 use super::totals::SearchTotals;
 
-/// These tests are not in the repository, so the soak cannot run them.
-const SYSTEM_TESTS: &str = "[Apache Kafka's system tests](testing.md#apache-kafkas-system-tests)";
+/// These tests are not in the repository, so the soak has no result for them.
+const SYSTEM_TESTS: &str =
+    "[Apache Kafka's system tests](testing.md#apache-kafkas-system-tests), whose section names their commit";
 
 /// The table is about the commit with the most results. A suite that has run again after a fix counts with its later commit.
 pub(super) fn overview_table(suites: &[SoakSuite], results: &LatestResults) -> String {
@@ -31,9 +32,10 @@ pub(super) fn overview_table(suites: &[SoakSuite], results: &LatestResults) -> S
         suites.len(),
         passed.len() - later
     );
-    let missing = [names(None), vec![SYSTEM_TESTS.to_owned()]].concat().join(", ");
-    let rows =
-        [("suites", outcomes)].into_iter().chain(search_rows(&passed)).chain([("not run on this code", missing)]);
+    let missing = Some(names(None)).filter(|names| !names.is_empty());
+    let missing = missing.map(|names| ("not run on this code", names.join(", ")));
+    let outside = ("run outside the soak", SYSTEM_TESTS.to_owned());
+    let rows = [("suites", outcomes)].into_iter().chain(search_rows(&passed)).chain([outside]).chain(missing);
     let rows: String = rows.map(|(name, text)| format!("| {name} | {text} |\n")).collect();
     format!("| commit | {commit} |\n|---|---|\n{rows}")
 }

@@ -112,7 +112,7 @@ fn overview_counts_nothing_from_before_the_commit_with_the_most_results() {
         "| new seeds | 2 runs, with 2 simulated hours |",
         "| fuzzing | 1,234 inputs for 2 targets |",
         "| planted bugs | 2 were searched for and caught |",
-        "| not run on this code | `old`, `new`",
+        "| not run on this code | `old`, `new` |",
     ] {
         assert!(table.contains(row), "{row} is not in {table}");
     }
