@@ -8,7 +8,7 @@ use crate::producers::{Producers, snapshot};
 use crate::segment::Segment;
 use crate::segment::audit::{IndexAudit, IndexFiles};
 use crate::segment::lookup::Found;
-use crate::segment::scan::is_unreadable;
+use crate::segment::scan::{is_unreadable, lies_within};
 use crate::view::{ReadError, View};
 use ottla_host::File;
 use ottla_host::disk::read_exact_at;
@@ -229,8 +229,7 @@ impl Verification {
 
     /// Checks the offset and the leader epoch, which no checksum covers.
     fn fits(&self, header: &StoredHeader<'_>) -> bool {
-        (self.next..=header.last_offset()).contains(&header.offset())
-            && header.last_offset().0 < self.segment.end()
+        lies_within(header, self.next.0..self.segment.end())
             && has_plausible_epoch(&self.view, header.offset(), header.leader_epoch())
     }
 }

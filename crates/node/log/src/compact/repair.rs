@@ -31,7 +31,8 @@ pub enum RepairScope {
     /// One segment, with exactly the batches that it had. Each batch may come from another replica.
     Segment,
     /// All closed segments of a compacted log, from one in-sync replica. Replicas compact at different times, so a part of one log
-    /// may have a value whose tombstone the other has purged. A source that has lost an intact batch of this log is refused.
+    /// may have a value whose tombstone the other has purged. A source that has lost an intact batch of this log is refused,
+    /// unless that batch lies next to a damaged offset.
     ///
     /// The source is read twice. A value goes before its tombstone, so equal reads prove that the first one has missed none.
     Prefix,

@@ -4,12 +4,13 @@ use super::CompactError;
 use crate::home::Home;
 use crate::segment::Segment;
 use crate::segment::lookup::Found;
-use crate::segment::scan::is_unreadable;
+use crate::segment::scan::{is_unreadable, lies_within};
 use ottla_host::File;
 use ottla_host::disk::read_exact_at;
 use ottla_wire::batch::{HEADER_SIZE, StoredHeader};
 use ottla_wire::ids::Offset;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// A segment that is read from front to back.
@@ -19,12 +20,15 @@ pub(crate) struct Source {
     file: Arc<dyn File>,
     at: u64,
     end: u64,
+    /// The offsets that the next batch can have.
+    offsets: Range<i64>,
 }
 
 impl Source {
     /// Opens a segment at the batch with the offset `from`.
     pub(crate) fn open(home: &Home, segment: &Segment, from: i64) -> Result<Source, CompactError> {
-        let source = Source { base: segment.base(), file: segment.log_file(home)?, at: 0, end: segment.size() };
+        let (base, file) = (segment.base(), segment.log_file(home)?);
+        let source = Source { base, file, at: 0, end: segment.size(), offsets: base..segment.end() };
         match segment.position_of(home, from).map_err(|error| source.read_failed(error))? {
             Found::At(at) => Ok(Source { at, ..source }),
             Found::Behind => Ok(Source { at: source.end, ..source }),
@@ -58,6 +62,15 @@ impl Source {
                 .map_err(|error| self.read_failed(error))?;
         }
         Ok(true)
+    }
+
+    /// Checks the offsets of the next batch. With a damaged one, the newest value of a key would count as an older one and be removed.
+    pub(crate) fn pass(&mut self, header: &StoredHeader<'_>) -> Result<(), CompactError> {
+        if !lies_within(header, self.offsets.clone()) {
+            return Err(self.damaged(format!("the offset {} is out of order", header.offset().0)));
+        }
+        self.offsets.start = header.next_offset().0;
+        Ok(())
     }
 
     /// Steps over bytes that were taken.

@@ -252,6 +252,7 @@ impl Compaction {
         let mut batches = StoredBatches::new(&buffer);
         for batch in batches.by_ref() {
             let (header, bytes) = batch.map_err(|error| source.damaged(error.to_string()))?;
+            source.pass(&header)?;
             let has_room = header.to_current(bytes).and_then(|bytes| self.index_batch(&bytes));
             let has_room = has_room.map_err(|error| of_batch(&source, header.offset(), &error))?;
             if !has_room {
@@ -340,9 +341,10 @@ impl Compaction {
         }
         let mut batches = StoredBatches::new(&buffer);
         for batch in batches.by_ref() {
+            let (header, bytes) = batch.map_err(|error| source.damaged(error.to_string()))?;
+            source.pass(&header)?;
             // As in Kafka, compaction rewrites messages of formats 0 and 1 in format 2.
-            let bytes = batch.and_then(|(header, bytes)| header.to_current(bytes));
-            let bytes = bytes.map_err(|error| source.damaged(error.to_string()))?;
+            let bytes = header.to_current(bytes).map_err(|error| source.damaged(error.to_string()))?;
             let batch = ValidBatch::trusted(&bytes).map_err(|error| source.damaged(error.to_string()))?;
             let (newest, transactions) = (&self.newest, &mut self.transactions);
             let filtered = self.rules.filter(&batch, newest, transactions, &mut self.scratch);

@@ -3,6 +3,7 @@
 use ottla_host::File;
 use ottla_wire::batch::{HEADER_SIZE, StoredHeader};
 use std::io;
+use std::ops::Range;
 
 /// Bytes that a lookup reads at a time: an index interval and a header.
 pub(crate) const LOOK: usize = 4096;
@@ -27,7 +28,7 @@ pub(crate) struct Scan<'f, B> {
     file: &'f dyn File,
     buffer: B,
     /// Part of the file that the buffer holds.
-    have: std::ops::Range<u64>,
+    have: Range<u64>,
     at: u64,
     end: u64,
     last_size: usize,
@@ -97,6 +98,11 @@ impl<'f, B: AsRef<[u8]> + AsMut<[u8]>> Scan<'f, B> {
         self.have = self.at..self.at + filled as u64;
         Ok(true)
     }
+}
+
+/// Returns whether the offsets of a batch ascend within `left`, which its segment has after the batch before. No checksum covers them.
+pub(crate) fn lies_within(header: &StoredHeader<'_>, left: Range<i64>) -> bool {
+    (left.start..=header.last_offset().0).contains(&header.offset().0) && header.last_offset().0 < left.end
 }
 
 /// Returns whether the error of a read means that the bytes are lost.

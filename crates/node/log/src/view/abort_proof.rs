@@ -15,7 +15,7 @@ use super::{ReadError, View, marker_at};
 use crate::producers::Facts;
 use crate::segment::aborted::{self, AbortedTransaction};
 use crate::segment::lookup::Found;
-use crate::segment::scan::{REPLAY, Scan, Stop, is_unreadable};
+use crate::segment::scan::{REPLAY, Scan, Stop, is_unreadable, lies_within};
 use crate::segment::{Segment, Tip};
 use ottla_host::cold;
 use ottla_host::disk::read_exact_at;
@@ -164,7 +164,7 @@ impl View {
             let mut scan = Scan::new(&*file, position, tip.size.into(), vec![0; REPLAY.min(tip.size as usize)]);
             while let Some((at, header)) = scan.next()? {
                 let offset = header.offset().0;
-                if offset < next || header.last_offset().0 >= end {
+                if !lies_within(&header, next..end) {
                     return Err(damage(segment, at));
                 }
                 replay.pass_gap(next..offset);

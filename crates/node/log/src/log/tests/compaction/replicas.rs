@@ -215,6 +215,31 @@ fn flipped_offset_makes_no_hole_in_a_compacted_source() {
     }
 }
 
+#[test]
+fn cleaner_removes_no_newest_value_because_of_a_flipped_offset() {
+    for (offset, bit) in (4..8).flat_map(|offset| (0..4).map(move |bit| (offset, bit))) {
+        let mut log = World::new(compacted()).create();
+        for round in 0..2 {
+            compact(&mut log, limits(100), NOW).unwrap();
+            [0, 0, 1]
+                .into_iter()
+                .zip(round * 3..)
+                .for_each(|(key, value)| append(&mut log, keyed(key..key + 1, value, None)).unwrap());
+            close_with_key(&mut log, 2);
+        }
+        let before = newest(&log);
+        let file = log.view().segments()[1].log_file(log.home()).unwrap();
+        let lowest_byte = u64::from(offset - 4) * keyed(0..1, 0, None).len() as u64 + 7;
+
+        write_all_at(&*file, &[offset ^ (1 << bit)], lowest_byte).unwrap();
+        let outcome = compact(&mut log, limits(100), NOW);
+        write_all_at(&*file, &[offset], lowest_byte).unwrap();
+
+        assert_eq!(newest(&log), before, "bit {bit} of {offset}");
+        assert!(outcome.unwrap_err().to_string().contains("out of order"), "bit {bit} of {offset}");
+    }
+}
+
 #[derive(Debug)]
 struct Reports(mpsc::Sender<Offset>);
 
