@@ -157,6 +157,19 @@ pub(super) fn log_of(node: &Node, index: i32) -> Vec<u8> {
     node.host().disk.read(&path, 64 << 20).expect("a disk that works").expect("the partition has a log")
 }
 
+/// Asserts that each partition has at least this many records, once and in order.
+fn assert_has_acknowledged(node: &Node, acknowledged: [i64; 3]) {
+    for (index, acknowledged) in (0..PARTITIONS).zip(acknowledged) {
+        let mut count = 0;
+        for batch in Batches::new(&log_of(node, index)) {
+            let (batch, _) = batch.expect("a whole batch");
+            assert_eq!((batch.base_offset().0, i64::from(batch.base_sequence())), (count, count), "partition {index}");
+            count += 1;
+        }
+        assert!(count >= acknowledged, "partition {index} has {count} of {acknowledged} records");
+    }
+}
+
 async fn story(sim: Sim, min_insync: Option<&'static str>) -> i64 {
     let nodes = NAMES.map(|name| sim.node(name));
     for (node, id) in nodes.iter().zip(1..) {
@@ -186,19 +199,17 @@ async fn story(sim: Sim, min_insync: Option<&'static str>) -> i64 {
         until_whole(&sim, &watcher).await;
     }
     client.crash(Crash::Process);
+    let deadline = sim.now() + 12 * SECOND;
     sim.sleep(2 * SECOND).await;
     let acknowledged = *acknowledged.lock();
-    for (index, acknowledged) in (0..PARTITIONS).zip(acknowledged) {
-        let log = log_of(&nodes[0], index);
-        let mut count = 0;
-        for batch in Batches::new(&log) {
-            let (batch, _) = batch.expect("a whole batch");
-            assert_eq!((batch.base_offset().0, i64::from(batch.base_sequence())), (count, count), "partition {index}");
-            count += 1;
-        }
-        assert!(count >= acknowledged, "partition {index} has {count} of {acknowledged} records");
-        assert!(nodes.iter().all(|node| log_of(node, index) == log), "replicas of partition {index} differ");
+    assert_has_acknowledged(&nodes[0], acknowledged);
+    // A follower that connected over a cut link waits for its timeout of 10 s, and can lack an unacknowledged record so long.
+    let differs = |index: &i32| nodes.iter().any(|node| log_of(node, *index) != log_of(&nodes[0], *index));
+    while let Some(index) = (0..PARTITIONS).find(differs) {
+        assert!(sim.now() < deadline, "replicas of partition {index} differ");
+        sim.sleep(SECOND / 4).await;
     }
+    assert_has_acknowledged(&nodes[0], acknowledged);
     acknowledged.iter().sum()
 }
 
