@@ -1,7 +1,7 @@
 # Runs `cargo xtask image` on a machine without Debian, such as macOS or Windows. The result is an archive for `docker load`:
 #
 #   docker build -f packaging/Dockerfile -o target/package .
-FROM docker.io/library/rust:1.95-bookworm AS build
+FROM docker.io/library/rust:1.100-bookworm AS build
 RUN apt-get update -q && apt-get install -qy --no-install-recommends bash-static busybox-static ca-certificates tzdata
 WORKDIR /source
 COPY . .

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 90
     # The lanes install Debian's packages as root, and make mount and network namespaces.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5
@@ -31,7 +31,7 @@ jobs:
   dependencies:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v5
         with:

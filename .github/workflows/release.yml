@@ -27,7 +27,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     # The program is built twice: with counters, and by their profile.
     timeout-minutes: 330
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v5
         with:
@@ -79,7 +79,7 @@ jobs:
         with:
           name: ubuntu-24.04
           path: linux
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - run: cargo build --locked --profile shipped --features mongodb
         env:
           # The wheel's tag names this version.
@@ -110,7 +110,7 @@ jobs:
           pattern: macos-*
           merge-multiple: true
           path: macos
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - name: Pack each program as a wheel and an npm package
         run: |
           for archive in macos/*.tar.gz; do

@@ -17,7 +17,7 @@ jobs:
     # The whole soak is longer than the limit of a job. Each run begins suites for two hours, the oldest results first, and the last suite may take three more.
     timeout-minutes: 350
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5

@@ -1,16 +1,16 @@
 name: lane-tools
-description: Installs what the lanes and the linters need into the container rust:1.95-bookworm.
+description: Installs what the lanes and the linters need into the container rust:1.100-bookworm.
 
 runs:
   using: composite
   steps:
     - uses: actions/setup-go@v6
       with:
-        go-version: "1.26"
+        go-version: "1.27"
         cache: false
     - uses: actions/setup-node@v5
       with:
-        node-version: 20
+        node-version: 26
     - uses: mamba-org/setup-micromamba@v2
     - name: Install Java, Maven, Python and the linters
       shell: bash

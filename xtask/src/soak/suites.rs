@@ -43,7 +43,7 @@ const RULES: SuiteTable = &[
     ("lake-commits", "cargo test --release -p ottla-lake --lib ten_thousand -- --ignored"),
     ("neighbours", "interop/run neighbours --seconds 30 --prepare 120"),
     // The tool does not follow a re-export into another crate, so it also gets the crates behind the registry and Connect.
-    ("semver", "cargo install --locked --root target/semver cargo-semver-checks@0.51.0 && for release in 0cc1a5c 5809b86; do \
+    ("semver", "cargo install --locked --root target/semver cargo-semver-checks@0.52.0 && for release in 0cc1a5c 5809b86; do \
         target/semver/bin/cargo-semver-checks semver-checks --baseline-rev $release --release-type minor \
         -p ottla-client -p ottla-streams -p ottla-testing -p ottla-registry -p ottla-schema -p ottla-connect -p ottla-connector || exit; done"),
     ("streams-slow", "cargo test --release -p ottla-streams --lib -- --ignored two_thousand_slow_records"),

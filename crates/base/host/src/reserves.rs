@@ -223,7 +223,7 @@ impl Reserves {
     fn note_excess(&self, limit: usize, now: Monotonic) {
         self.excess.fetch_add(1, Ordering::Relaxed);
         let postpone = |due| (now.0 >= due).then_some((now + WARNING_INTERVAL).0);
-        if self.next_warning.fetch_update(Ordering::Relaxed, Ordering::Relaxed, postpone).is_ok() {
+        if self.next_warning.try_update(Ordering::Relaxed, Ordering::Relaxed, postpone).is_ok() {
             tracing::warn!(
                 limit,
                 open_files_max = self.limits.descriptors(),

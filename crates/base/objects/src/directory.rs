@@ -85,7 +85,7 @@ impl Directory {
     async fn sweep(&self) {
         let now_ms = self.host.clock.wall().0;
         let postponed = |due_ms| (due_ms <= now_ms).then_some(now_ms + ABANDONED_MS);
-        if self.next_sweep_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, postponed).is_ok()
+        if self.next_sweep_ms.try_update(Ordering::Relaxed, Ordering::Relaxed, postponed).is_ok()
             && let Err(error) = self.run(WRITER, move |root| root.delete_partials_before(now_ms - ABANDONED_MS)).await
         {
             tracing::warn!("unfinished files stay in {PARTIAL} of the {self}: {error}");

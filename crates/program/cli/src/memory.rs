@@ -21,8 +21,8 @@ const CHANGE_KIB: u64 = 4 << 10;
 const TRIM_ROUNDS: u64 = 3;
 /// Those rounds are repeated after so many returns, because a load can end without a change of the resident memory.
 const TRIM_PERIOD: u64 = 30;
-/// mimalloc keeps the last empty page of a block size for so many collections (`MI_RETIRE_CYCLES`).
-const RETIRE_CYCLES: usize = 16;
+/// mimalloc keeps the last empty pages of a block size for so many collections (`MI_RETIRE_CYCLES`).
+const RETIRE_CYCLES: usize = 32;
 
 /// The number of mimalloc's option `page_max_reclaim`.
 const PAGE_MAX_RECLAIM: c_int = 41;

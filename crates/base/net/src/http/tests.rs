@@ -109,7 +109,7 @@ struct Limited(AtomicU32, &'static str);
 
 impl Handler for Limited {
     async fn respond(&self, _: Request) -> Response {
-        if self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_err() {
+        if self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_err() {
             return response(StatusCode::OK, "text/plain", "");
         }
         let mut refusal = response(StatusCode::TOO_MANY_REQUESTS, "text/plain", "");

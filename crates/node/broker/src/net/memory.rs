@@ -91,7 +91,7 @@ impl MemoryBudget {
     }
 
     fn try_take(&self, growth: Growth) -> bool {
-        self.used.fetch_update(SeqCst, SeqCst, |used| self.after(used, growth)).is_ok()
+        self.used.try_update(SeqCst, SeqCst, |used| self.after(used, growth)).is_ok()
     }
 
     /// Returns whether `ticket` may exceed the limit. Even the oldest waits while whole requests fill the budget, as behind a

@@ -107,7 +107,7 @@ impl LogDir {
         let pay = |left: u64| left.checked_sub(bytes);
         if claim >= Claim::Coordination
             || self.room.allowance.load(Ordering::Relaxed) >= PLENTY
-            || self.room.allowance.fetch_update(Ordering::Relaxed, Ordering::Relaxed, pay).is_ok()
+            || self.room.allowance.try_update(Ordering::Relaxed, Ordering::Relaxed, pay).is_ok()
         {
             return Ok(());
         }

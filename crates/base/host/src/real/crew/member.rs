@@ -242,7 +242,7 @@ impl Wake for Member {
 
     fn wake_by_ref(self: &Arc<Self>) {
         let mut ready = READY;
-        let before = self.state.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |state| match state {
+        let before = self.state.try_update(Ordering::SeqCst, Ordering::SeqCst, |state| match state {
             RESTING => {
                 ready = self.ready();
                 Some(ready)
