@@ -33,12 +33,12 @@ impl Herd {
     }
 
     pub(in crate::herd) async fn renew_session_keys(self: &Arc<Self>) -> Infallible {
-        let Some(group) = self.options.group() else { return pending().await };
+        let Some(group) = self.options.group() else { pending::<!>().await };
         loop {
             self.until(|view| view.plan().is_ok()).await;
             let key = self.configs.image().session_key.clone().filter(|key| key.algorithm == group.key_algorithm);
             let left_ms = match key {
-                Some(_) if group.key_ttl_ms == 0 => return pending().await,
+                Some(_) if group.key_ttl_ms == 0 => pending::<!>().await,
                 Some(key) => {
                     key.creation_timestamp.saturating_add(group.key_ttl_ms).saturating_sub(self.host.clock.wall().0)
                 }

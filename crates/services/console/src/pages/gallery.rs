@@ -20,7 +20,7 @@ pub(crate) struct Sample {
 fn text(sample: &Sample) -> String {
     let place = PageAddress::sample(sample.url);
     let clusters = vec![("shop-production".to_owned(), "/".to_owned(), true)];
-    let mut text = document(&place, &Around { clusters, ..Around::default() }, &(sample.render)(&place)).0;
+    let mut text = document(&place, &Around { clusters, ..Around::default() }, &(sample.render)(&place)).into_string();
     for end in ["</head>", "</header>", "</tr>", "</li>", "</figure>", "</h1>", "</h2>", "</nav>", "</main>", "</html>"]
     {
         text = text.replace(end, &format!("{end}\n"));

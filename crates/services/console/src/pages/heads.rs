@@ -7,7 +7,7 @@ use crate::parts::PageAddress;
 use crate::parts::number::{bytes, count, counted, span_ms};
 use crate::parts::text::visible;
 use crate::visit::{Page, PageContext, Problem, Resource, Rights};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_wire::ids::BrokerId;
 
 /// The top of the pages of a topic.
@@ -84,7 +84,7 @@ impl TopicHead {
         self.obstacles.iter().find(|(barred, _)| *barred == path).map(|(_, reason)| reason.as_str())
     }
 
-    pub(crate) fn page(&self, place: &PageAddress, body: Markup) -> Page {
+    pub(crate) fn page(&self, place: &PageAddress, body: Html) -> Page {
         let TopicHead { name, rights, summary, .. } = self;
         let buttons = &menus::offered(menus::TOPIC_BUTTONS, |path| self.obstacle(path).is_none());
         Head { name, summary, base: place.topic(name), rights: *rights, tabs: menus::TOPIC_TABS, buttons }
@@ -123,7 +123,7 @@ impl GroupHead {
         GroupHead { name: "billing".to_owned(), kind: GroupKind::Consumer, rights: Rights::ALL, summary, buttons }
     }
 
-    pub(crate) fn page(&self, place: &PageAddress, body: Markup) -> Page {
+    pub(crate) fn page(&self, place: &PageAddress, body: Html) -> Page {
         let (GroupHead { name, rights, summary, .. }, base) = (self, place.group(&self.name));
         let [tabs, buttons] = &[menus::GROUP_TABS, &self.buttons].map(|items| menus::of_kind(items, self.kind));
         Head { name, summary, base, rights: *rights, tabs, buttons }.page(place, body)
@@ -161,7 +161,7 @@ impl BrokerHead {
         )
     }
 
-    pub(crate) fn page(&self, place: &PageAddress, body: Markup) -> Page {
+    pub(crate) fn page(&self, place: &PageAddress, body: Html) -> Page {
         let (BrokerHead { name, rights, summary, .. }, base) = (self, place.broker(self.id));
         let tabs = &menus::offered(menus::BROKER_TABS, |path| self.responds || path.is_empty());
         Head { name, summary, base, rights: *rights, tabs, buttons: menus::BROKER_BUTTONS }.page(place, body)
@@ -170,7 +170,7 @@ impl BrokerHead {
 
 impl Head<'_> {
     #[expect(clippy::needless_pass_by_value, reason = "callers pass the result of html!")]
-    fn page(&self, place: &PageAddress, body: Markup) -> Page {
+    fn page(&self, place: &PageAddress, body: Html) -> Page {
         let page = html! {
             div.title {
                 h1 { (visible(self.name)) " " small { (visible(self.summary)) } }

@@ -6,7 +6,7 @@ use crate::parts::form::shell;
 use crate::parts::number::second;
 use crate::parts::text::{lines, plain, visible};
 use crate::visit::{Notice, Page, Problem};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use ottla_host::WallClock;
 use ottla_net::http::StatusCode;
 
@@ -23,7 +23,7 @@ pub(crate) struct Around {
 }
 
 /// Renders a whole document.
-pub(crate) fn document(place: &PageAddress, around: &Around, page: &Page) -> Markup {
+pub(crate) fn document(place: &PageAddress, around: &Around, page: &Page) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -52,7 +52,7 @@ pub(crate) fn document(place: &PageAddress, around: &Around, page: &Page) -> Mar
     }
 }
 
-fn top(place: &PageAddress, around: &Around, page: &Page) -> Markup {
+fn top(place: &PageAddress, around: &Around, page: &Page) -> Html {
     html! {
         div.top {
             a.brand href=(place.link("/")) { "Ottla" }
@@ -74,7 +74,7 @@ fn top(place: &PageAddress, around: &Around, page: &Page) -> Markup {
     }
 }
 
-fn navigation(place: &PageAddress, page: &Page) -> Markup {
+fn navigation(place: &PageAddress, page: &Page) -> Html {
     let is_here = |section: &Section| match (page.section, section.path) {
         (Some(own), path) => own == path,
         (None, "/") => place.here() == place.link("/"),
@@ -89,7 +89,7 @@ fn navigation(place: &PageAddress, page: &Page) -> Markup {
     }
 }
 
-fn keys() -> Markup {
+fn keys() -> Html {
     html! {
         dialog #keys aria-label="Keys" {
             h2 { "Keys" }

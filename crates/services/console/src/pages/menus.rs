@@ -3,7 +3,7 @@
 use crate::cluster::facts::GroupKind;
 use crate::parts::PageAddress;
 use crate::visit::Rights;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::Operation;
 
 /// A link of the navigation. `g` and then `key` follows it.
@@ -110,7 +110,7 @@ fn allowed(items: &[Item], rights: Rights) -> impl Iterator<Item = &Item> {
 }
 
 /// Renders the tabs below `base`.
-pub(crate) fn tabs(place: &PageAddress, base: &str, items: &[Item], rights: Rights) -> Markup {
+pub(crate) fn tabs(place: &PageAddress, base: &str, items: &[Item], rights: Rights) -> Html {
     let is_here = |item: &Item| match item.path {
         "" => place.here() == base,
         path => place.is_within(&format!("{base}{path}")),
@@ -123,7 +123,7 @@ pub(crate) fn tabs(place: &PageAddress, base: &str, items: &[Item], rights: Righ
 }
 
 /// Renders the buttons for changes below `base`.
-pub(crate) fn buttons(place: &PageAddress, base: &str, items: &[Item], rights: Rights) -> Markup {
+pub(crate) fn buttons(place: &PageAddress, base: &str, items: &[Item], rights: Rights) -> Html {
     html! {
         div.buttons { @if place.may_change { @for item in allowed(items, rights) { a.button href={ (base) (item.path) } { (item.label) } } } }
     }

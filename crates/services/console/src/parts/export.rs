@@ -1,6 +1,6 @@
 //! The list of a page as CSV. It is read from the page's own markup, so it has no cell that the page hides.
 
-use maud::Markup;
+use maud::Html;
 use ottla_search::sheet::csv;
 
 /// How the list begins in the markup.
@@ -9,8 +9,9 @@ const LIST: &str = "<table data-list>";
 const REMARK: &str = "<small class=\"remark\">";
 
 /// Returns None if the page has no list. A column is left out if it has no heading, or only pictures.
-pub(crate) fn list_as_csv(page: &Markup) -> Option<String> {
-    let table = page.0.split_once(LIST)?.1.split_once("</table>")?.0;
+pub(crate) fn list_as_csv(page: Html) -> Option<String> {
+    let page = page.into_string();
+    let table = page.split_once(LIST)?.1.split_once("</table>")?.0;
     let rows: Vec<Vec<&str>> = table.split_terminator("</tr>").map(cells).filter(|row| !row.is_empty()).collect();
     let (head, body) = rows.split_first()?;
     let has_pictures = |at: usize| body.iter().any(|row| row.get(at).is_some_and(|cell| cell.contains("<svg")));
@@ -76,7 +77,7 @@ mod tests {
                 td.n { (exact(1_203_311)) } td.n { (bytes(2000).per_second()) } td { svg {} } td { button { "Delete" } }
             }
         };
-        let csv = super::list_as_csv(&table(&PageAddress::sample("/"), &columns, "Name", row)).unwrap();
+        let csv = super::list_as_csv(table(&PageAddress::sample("/"), &columns, "Name", row)).unwrap();
         let expected = "\u{feff}\"Name\",\"Records\",\"Size\",\"Offset\",\"Rate\"\r\n\
             \"'=</td>&amp;\",8734112,3600000001,1203311,\"2.0 kB/s\"\r\n";
         assert_eq!(csv, expected);

@@ -1,7 +1,7 @@
 //! Forms: fields with their labels, the confirmation by name, and the shell command that does the same.
 
 use super::text::{lines, visible};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The name of the field that [`confirm`] renders.
 pub(crate) const CONFIRM: &str = "confirm";
@@ -47,55 +47,55 @@ impl<'a> Field<'a> {
         Field { is_required: true, ..self }
     }
 
-    pub(crate) fn text(self) -> Markup {
+    pub(crate) fn text(self) -> Html {
         self.input("text")
     }
 
-    pub(crate) fn number(self) -> Markup {
+    pub(crate) fn number(self) -> Html {
         self.input("number")
     }
 
-    pub(crate) fn password(self) -> Markup {
+    pub(crate) fn password(self) -> Html {
         self.input("password")
     }
 
-    pub(crate) fn area(self) -> Markup {
+    pub(crate) fn area(self) -> Html {
         // A browser drops one line break at the start of the element.
         self.labelled(&html! { textarea name=(self.name) rows="6" placeholder=[self.placeholder] required[self.is_required] spellcheck="false" { "\n" (self.value) } })
     }
 
     /// Renders a choice of values with their labels.
-    pub(crate) fn select(self, options: &[(&str, &str)]) -> Markup {
+    pub(crate) fn select(self, options: &[(&str, &str)]) -> Html {
         self.labelled(&html! { select name=(self.name) { (choices(options, self.value)) } })
     }
 
     /// Renders a check box, which sends `true`.
-    pub(crate) fn check(self, is_on: bool) -> Markup {
+    pub(crate) fn check(self, is_on: bool) -> Html {
         html! {
             label.check { input type="checkbox" name=(self.name) value="true" checked[is_on]; " " (self.label) @if !self.hint.is_empty() { " " small { (self.hint) } } }
         }
     }
 
-    fn input(self, kind: &str) -> Markup {
+    fn input(self, kind: &str) -> Html {
         self.labelled(&html! { input type=(kind) name=(self.name) value=(self.value) placeholder=[self.placeholder] required[self.is_required] spellcheck="false"; })
     }
 
-    fn labelled(self, input: &Markup) -> Markup {
+    fn labelled(self, input: &Html) -> Html {
         html! { label.field { span { (self.label) } (input) @if !self.hint.is_empty() { small { (self.hint) } } } }
     }
 }
 
 /// Renders the options of a `select`: values with their labels.
-pub(crate) fn choices(options: &[(&str, &str)], chosen: &str) -> Markup {
+pub(crate) fn choices(options: &[(&str, &str)], chosen: &str) -> Html {
     html! { @for (value, label) in options { option value=(value) selected[*value == chosen] { (label) } } }
 }
 
-pub(crate) fn hidden(name: &str, value: &str) -> Markup {
+pub(crate) fn hidden(name: &str, value: &str) -> Html {
     html! { input type="hidden" name=(name) value=(value); }
 }
 
 /// Renders the field in which a person repeats the name of what a dangerous action changes.
-pub(crate) fn confirm(name: &str) -> Markup {
+pub(crate) fn confirm(name: &str) -> Html {
     html! {
         label.field { span { "Type " b { (visible(name)) } " to confirm" } input type="text" name=(CONFIRM) autocomplete="off" spellcheck="false" required[!name.is_empty()]; }
     }
@@ -103,7 +103,7 @@ pub(crate) fn confirm(name: &str) -> Markup {
 
 /// Renders a form that is sent to an action.
 #[expect(clippy::needless_pass_by_value, reason = "callers pass the result of html!")]
-pub(crate) fn post(action: impl AsRef<str>, fields: Markup, submit: Submit<'_>) -> Markup {
+pub(crate) fn post(action: impl AsRef<str>, fields: Html, submit: Submit<'_>) -> Html {
     html! {
         form.fields method="post" action=(action.as_ref()) {
             (fields)
@@ -113,7 +113,7 @@ pub(crate) fn post(action: impl AsRef<str>, fields: Markup, submit: Submit<'_>) 
 }
 
 /// Renders the command that does the same as a page or an action.
-pub(crate) fn shell(command: impl AsRef<str>) -> Markup {
+pub(crate) fn shell(command: impl AsRef<str>) -> Html {
     html! { details.shell { summary { "Shell command" } pre { (lines(command.as_ref())) } (super::copy::previous("the command")) } }
 }
 

@@ -2,7 +2,7 @@
 
 use jiff::SignedDuration;
 use jiff::civil::DateTime;
-use maud::{Markup, Render, html};
+use maud::{Output, ToHtml, html};
 use ottla_health::words;
 pub(crate) use ottla_health::words::counted;
 use ottla_host::WallClock;
@@ -62,11 +62,11 @@ impl fmt::Display for Figure {
     }
 }
 
-impl Render for Figure {
-    fn render(&self) -> Markup {
+impl ToHtml for Figure {
+    fn append_html_to(&self, output: &mut Output) {
         let is_value = |word: &str| word.starts_with(|first: char| first.is_ascii_digit() || first == '-');
         let words = html! { @for word in self.text.split_inclusive(' ') { @if is_value(word) { (word) } @else { i { (word) } } } };
-        html! { @if let Some(number) = self.exact { data value=(number) { (words) } } @else { (words) } }
+        output.push(html! { @if let Some(number) = self.exact { data value=(number) { (words) } } @else { (words) } });
     }
 }
 
@@ -77,10 +77,10 @@ impl fmt::Display for Time {
     }
 }
 
-impl Render for Time {
-    fn render(&self) -> Markup {
+impl ToHtml for Time {
+    fn append_html_to(&self, output: &mut Output) {
         let instant = calendar::utc_of_ms(self.at.0).map(|at| format!("{at}Z"));
-        html! { time datetime=[instant] data-ms=(self.at.0) data-format=(self.format) { (Figure::new(self.to_string())) } }
+        output.push(html! { time datetime=[instant] data-ms=(self.at.0) data-format=(self.format) { (Figure::new(self.to_string())) } });
     }
 }
 
@@ -175,7 +175,7 @@ mod tests {
         ] {
             assert_eq!(figure.to_string(), text);
         }
-        assert_eq!(span_ms(65_000).render().0, "1 <i>min </i>05 <i>s</i>");
+        assert_eq!(span_ms(65_000).to_html().into_string(), "1 <i>min </i>05 <i>s</i>");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! SVG: the strip of a partition, small lines in tables, and plots with their axes. Each element has braces, without which `maud` leaves it open.
 
 use super::number::{Figure, bytes, clock, count, latency_ms, minute, rate, span_ms};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_host::WallClock;
 use std::fmt::Write;
 
@@ -88,7 +88,7 @@ impl Tone {
 }
 
 /// Renders the kept offsets of a partition from `start` to `end`. What lies behind `next` is filled.
-pub(crate) fn strip(start: i64, end: i64, next: i64, tone: Tone) -> Markup {
+pub(crate) fn strip(start: i64, end: i64, next: i64, tone: Tone) -> Html {
     let read = if end > start { (next as f64 - start as f64) / (end as f64 - start as f64) } else { 1.0 };
     let read = read.clamp(0.0, 1.0);
     let label = format!("{:.0} % unread", ((1.0 - read) * 100.0).ceil());
@@ -103,13 +103,13 @@ pub(crate) fn strip(start: i64, end: i64, next: i64, tone: Tone) -> Markup {
 }
 
 /// Renders a small line for a table, whose row has the figure as text.
-pub(crate) fn spark(points: &[f32], tone: Tone) -> Markup {
+pub(crate) fn spark(points: &[f32], tone: Tone) -> Html {
     let (line, _) = paths(points, top(points), (118.0, 17.0), 15.0);
     html! { svg class={ "spark " (tone.class()) } viewBox="0 0 118 18" preserveAspectRatio="none" aria-hidden="true" { @if top(points) > 0.0 { path d=(line) {} } } }
 }
 
 /// Renders a plot with its figure now and its axes. The script shows the text of the point under the pointer.
-pub(crate) fn plot(plot: &Plot<'_>) -> Markup {
+pub(crate) fn plot(plot: &Plot<'_>) -> Html {
     let Plot { title, value, points, step_ms, now, scale } = plot;
     // A young plot spans the time that it has.
     let first = points.iter().position(|point| !point.is_nan()).unwrap_or(0);
@@ -201,7 +201,7 @@ mod tests {
             now: WallClock(0),
             scale: Scale::Records,
         };
-        assert!(super::plot(&plot).0.contains(r#"data-values="1||2""#));
+        assert!(super::plot(&plot).into_string().contains(r#"data-values="1||2""#));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::PageAddress;
 use super::number::exact;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Ordering;
 
 /// Rows of one page of a list.
@@ -121,7 +121,7 @@ fn order<'a>(place: &'a PageAddress, default_sort: &'a str) -> (&'a str, bool) {
 
 /// Renders the search field of a list with `extra` inputs, and the links to its other pages.
 #[expect(clippy::needless_pass_by_value, reason = "callers pass the result of html!")]
-pub(crate) fn bar(place: &PageAddress, range: &Range, placeholder: &str, extra: Markup) -> Markup {
+pub(crate) fn bar(place: &PageAddress, range: &Range, placeholder: &str, extra: Html) -> Html {
     html! {
         div.bar {
             form action=(place.here()) data-live {
@@ -136,7 +136,7 @@ pub(crate) fn bar(place: &PageAddress, range: &Range, placeholder: &str, extra: 
 }
 
 /// Renders the position in a list, the links to its other pages, and its download.
-pub(crate) fn pager(place: &PageAddress, range: &Range) -> Markup {
+pub(crate) fn pager(place: &PageAddress, range: &Range) -> Html {
     let figure = |number: usize| exact(number as i64);
     html! {
         span.end.pager {
@@ -151,7 +151,7 @@ pub(crate) fn pager(place: &PageAddress, range: &Range) -> Markup {
 }
 
 /// Renders the list of a page: a table whose headings sort it, and which can be downloaded.
-pub(crate) fn table(place: &PageAddress, columns: &[Column], default_sort: &str, rows: Markup) -> Markup {
+pub(crate) fn table(place: &PageAddress, columns: &[Column], default_sort: &str, rows: Html) -> Html {
     let (sort, is_descending) = order(place, default_sort);
     let heading = |column: &Column| {
         let is_chosen = column.sort == sort;
@@ -170,16 +170,16 @@ pub(crate) fn table(place: &PageAddress, columns: &[Column], default_sort: &str,
 }
 
 /// Renders a table in the order of its rows.
-pub(crate) fn plain(columns: &[Column], rows: Markup) -> Markup {
+pub(crate) fn plain(columns: &[Column], rows: Html) -> Html {
     html! { div.table { table { (content(&html! { @for column in columns { (fixed(column)) } }, rows)) } } }
 }
 
-fn fixed(column: &Column) -> Markup {
+fn fixed(column: &Column) -> Html {
     html! { @if column.label.is_empty() { td.wide[column.is_wide] {} } @else { th.n[column.is_number].wide[column.is_wide] { (column.label) } } }
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "callers pass the result of html!")]
-fn content(head: &Markup, rows: Markup) -> Markup {
+fn content(head: &Html, rows: Html) -> Html {
     html! { thead { tr { (head) } } tbody { (rows) } }
 }
 

@@ -1,16 +1,16 @@
 //! Foreign text, with the characters made visible that could hide or reorder what a person reads.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 pub(crate) use ottla_search::display::is_hidden;
 use ottla_search::display::with_codes;
 
 /// Renders text of one line. Control, invisible and direction characters appear as `U+202E`.
-pub(crate) fn visible(text: &str) -> Markup {
+pub(crate) fn visible(text: &str) -> Html {
     marked(text, is_hidden)
 }
 
 /// Like [`visible`], but keeps line breaks and tabs.
-pub(crate) fn lines(text: &str) -> Markup {
+pub(crate) fn lines(text: &str) -> Html {
     marked(text, |letter| is_hidden(letter) && !matches!(letter, '\n' | '\t'))
 }
 
@@ -36,7 +36,7 @@ pub(crate) fn without_tags(doc: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ").replace("&lt;", "<").replace("&gt;", ">")
 }
 
-fn marked(text: &str, needs_mark: fn(char) -> bool) -> Markup {
+fn marked(text: &str, needs_mark: fn(char) -> bool) -> Html {
     html! {
         @for run in text.split_inclusive(needs_mark) {
             @if let Some(last) = run.chars().next_back().filter(|last| needs_mark(*last)) {
@@ -53,8 +53,8 @@ mod tests {
     #[test]
     fn markup_and_hidden_characters_stay_text() {
         let mark = |code| format!("<span class=\"ctl\">U+{code}</span>");
-        assert_eq!(visible("<b>\u{202e}ü\n").0, format!("&lt;b&gt;{}ü{}", mark("202E"), mark("000A")));
-        assert_eq!(lines("a\n\0").0, format!("a\n{}", mark("0000")));
+        assert_eq!(visible("<b>\u{202e}ü\n").into_string(), format!("&lt;b&gt;{}ü{}", mark("202E"), mark("000A")));
+        assert_eq!(lines("a\n\0").into_string(), format!("a\n{}", mark("0000")));
         assert_eq!(plain("a\u{200b}b"), "aU+200Bb");
     }
 

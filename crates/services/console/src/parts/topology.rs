@@ -1,7 +1,7 @@
 //! The picture of a Streams topology: records flow from left to right.
 
 use super::text::plain;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const WIDTH: usize = 184;
 const HEIGHT: usize = 42;
@@ -66,7 +66,7 @@ impl Topology {
         self.columns().into_iter().map(corner).collect()
     }
 
-    pub(crate) fn render(&self) -> Markup {
+    pub(crate) fn render(&self) -> Html {
         let corners = self.corners();
         let width = corners.iter().map(|(x, _)| x + WIDTH + 1).max().unwrap_or(0);
         let height = corners.iter().map(|(_, y)| y + HEIGHT + 1).max().unwrap_or(0);
@@ -94,7 +94,7 @@ fn arrow(from: (usize, usize), to: (usize, usize)) -> String {
     format!("M{x1} {y1}C{out} {y1} {back} {y2} {x2} {y2}m-5 -4l5 4l-5 4")
 }
 
-fn draw(node: &Node, (x, y): (usize, usize)) -> Markup {
+fn draw(node: &Node, (x, y): (usize, usize)) -> Html {
     let (class, radius) = match node.shape {
         Shape::Topic => ("topic", 0),
         Shape::Step => ("step", HEIGHT / 2),

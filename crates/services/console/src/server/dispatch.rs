@@ -254,7 +254,7 @@ fn deny(cx: &PageContext, route: Option<&Route>, denial: Denial) -> Response {
 }
 
 fn html(place: &PageAddress, around: &Around, page: &Page) -> Response {
-    response(page.status, "text/html; charset=utf-8", layout::document(place, around, page).0)
+    response(page.status, "text/html; charset=utf-8", layout::document(place, around, page).into_string())
 }
 
 fn redirect(to: &str) -> Response {

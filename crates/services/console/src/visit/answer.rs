@@ -3,7 +3,7 @@
 use crate::cluster::ViewError;
 use crate::parts::{PageAddress, export, table};
 use bytes::Bytes;
-use maud::Markup;
+use maud::Html;
 use ottla_client::{ConnectError, RequestError};
 use ottla_net::http::{Response, StatusCode};
 use ottla_wire::ErrorCode;
@@ -30,7 +30,7 @@ pub(crate) enum Answer {
 /// The content of a page, without the layout around it.
 pub(crate) struct Page {
     pub(crate) title: String,
-    pub(crate) body: Markup,
+    pub(crate) body: Html,
     pub(crate) status: StatusCode,
     /// Whether the script leaves it as it is.
     pub(crate) is_still: bool,
@@ -72,14 +72,14 @@ impl Answer {
     /// Returns the list of a page as a file if the request asks for that.
     pub(crate) fn or_its_list(self, place: &PageAddress) -> Answer {
         let Answer::Page(page) = &self else { return self };
-        let csv = table::is_download(place).then(|| export::list_as_csv(&page.body)).flatten();
+        let csv = table::is_download(place).then(|| export::list_as_csv(page.body.clone())).flatten();
         csv.map(|csv| Answer::download(format!("{}.csv", page.title), csv)).unwrap_or(self)
     }
 }
 
 impl Page {
     /// Returns a page that the script keeps current.
-    pub(crate) fn new(title: impl Into<String>, body: Markup) -> Page {
+    pub(crate) fn new(title: impl Into<String>, body: Html) -> Page {
         Page { title: title.into(), body, status: StatusCode::OK, is_still: false, is_bare: false, section: None }
     }
 

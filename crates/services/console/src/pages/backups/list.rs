@@ -7,7 +7,7 @@ use crate::parts::number::{bytes, counted, second, span_ms};
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_backup::status::{Report, Summary, newest_summary, time_text};
 use ottla_health::jobs::backup_job;
 use ottla_host::WallClock;
@@ -51,7 +51,7 @@ pub(super) fn render(place: &PageAddress, reports: &[Report], at: WallClock, cou
     Page::new("Backups", body)
 }
 
-fn restoring(place: &PageAddress, course: &Course) -> Markup {
+fn restoring(place: &PageAddress, course: &Course) -> Html {
     html! {
         section {
             h2 { "Restore of " (visible(&course.topic)) }
@@ -65,7 +65,7 @@ fn restoring(place: &PageAddress, course: &Course) -> Markup {
     }
 }
 
-fn facts(place: &PageAddress, summary: &Summary) -> Markup {
+fn facts(place: &PageAddress, summary: &Summary) -> Html {
     html! {
         dl.facts {
             dt { "Has everything up to" } dd { (span_ms((place.now.0 - summary.current_ms).max(0))) " ago" }
@@ -76,12 +76,12 @@ fn facts(place: &PageAddress, summary: &Summary) -> Markup {
     }
 }
 
-fn button(place: &PageAddress, location: &str, topic: &str, until_ms: i64) -> Markup {
+fn button(place: &PageAddress, location: &str, topic: &str, until_ms: i64) -> Html {
     let query = format!("?from={}&topic={}&until={}", escape(location), escape(topic), escape(&time_text(until_ms)));
     html! { td { @if place.may_change { a.button href={ (place.link("/~backups/restore")) (query) } { "Restore…" } } } }
 }
 
-fn deleted(place: &PageAddress, location: &str, summary: &Summary) -> Markup {
+fn deleted(place: &PageAddress, location: &str, summary: &Summary) -> Html {
     let rows = html! {
         @for topic in summary.deleted.iter().rev() {
             tr { td.name { (visible(&topic.name)) } td { (second(WallClock(topic.missed_ms))) } (button(place, location, &topic.name, topic.last_point_ms)) }
@@ -91,8 +91,8 @@ fn deleted(place: &PageAddress, location: &str, summary: &Summary) -> Markup {
     html! { @if !summary.deleted.is_empty() { h2 { "Deleted topics" } (table::plain(&columns, rows)) } }
 }
 
-fn points(place: &PageAddress, location: &str, summary: &Summary) -> Markup {
-    let row = |name: Markup, ms| html! { tr { td.name { (name) } td { (second(WallClock(ms))) } (button(place, location, "", ms)) } };
+fn points(place: &PageAddress, location: &str, summary: &Summary) -> Html {
+    let row = |name: Html, ms| html! { tr { td.name { (name) } td { (second(WallClock(ms))) } (button(place, location, "", ms)) } };
     let ages = AGES
         .into_iter()
         .map(|minutes| minutes * 60_000)

@@ -8,7 +8,7 @@ use crate::parts::number::counted;
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::TopicPartition;
 use ottla_client::admin::{Brokers, Election, Operation, PartitionDescription, Topics};
 use ottla_wire::ErrorCode;
@@ -85,7 +85,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     Page::new("Elect leaders", body).section("/brokers").still()
 }
 
-fn list(place: &PageAddress, partitions: &[&(String, PartitionDescription)]) -> Markup {
+fn list(place: &PageAddress, partitions: &[&(String, PartitionDescription)]) -> Html {
     let columns = [
         Column::text("Partition"),
         Column::text("Leader"),

@@ -12,13 +12,13 @@ use crate::parts::number::{Figure, bytes, counted, exact, latency_ms, span_ms};
 use crate::parts::picture::{Tone, spark};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext, Resource, Rights};
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use ottla_balance::timings::{Window, average_ms};
 use ottla_client::admin::TimeSum;
 use ottla_wire::ids::BrokerId;
 
 /// Renders one cell.
-type Cell = fn(&View, &Load<'_>) -> Markup;
+type Cell = fn(&View, &Load<'_>) -> Html;
 
 /// The rows of the table.
 const ROWS: &[(&str, Cell)] = &[
@@ -47,16 +47,16 @@ const ROWS: &[(&str, Cell)] = &[
     ("Fetch time, slowest 1 %", |_, it| timed(it, |window| Some(window.fetch?.slowest_ms()))),
     ("Time that leaders wait for this follower", awaited),
     ("Append time as a follower", |_, it| timed(it, |window| average_ms(window.copies))),
-    ("Partitions that it leads", |_, it| current(it, exact(it.leads).render())),
+    ("Partitions that it leads", |_, it| current(it, exact(it.leads).to_html())),
     ("Preferred leader, but not the leader", |_, it| current(it, trouble(it.displaced))),
     ("Replicas", |_, it| html! { (exact(it.replicas)) }),
     ("Replicas out of sync", |_, it| current(it, trouble(it.out_of_sync))),
     ("Records produced to it", |_, it| {
-        cells::per_second(Total::sum(it.written.iter().copied()).partial_if(it.broker.response_ms.is_none())).render()
+        cells::per_second(Total::sum(it.written.iter().copied()).partial_if(it.broker.response_ms.is_none())).to_html()
     }),
     ("Size of its replicas", |_, it| {
         let used = it.broker.disks.iter().map(|disk| (!disk.has_failed).then_some(disk.used_bytes));
-        cells::total(Total::sum(used).partial_if(it.broker.disks.is_empty()), bytes).render()
+        cells::total(Total::sum(used).partial_if(it.broker.disks.is_empty()), bytes).to_html()
     }),
     ("Free space on its fullest disk", |_, it| {
         html! {
@@ -100,8 +100,8 @@ pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
         div.table.beside { table {
             thead { tr { td {} @for broker in &view.brokers { th scope="col" { a href=(place.broker(BrokerId(broker.id))) { "Broker " (broker.id) } } } } }
             tbody { @for (label, cell) in ROWS {
-                @let cells: Vec<Markup> = loads.iter().map(|load| cell(view, load)).collect();
-                @if cells.iter().any(|cell| !cell.0.is_empty()) { tr { th scope="row" { (label) } @for cell in cells { td { (cell) } } } }
+                @let cells: Vec<Html> = loads.iter().map(|load| cell(view, load)).collect();
+                @if cells.iter().any(|cell| !cell.clone().into_string().is_empty()) { tr { th scope="row" { (label) } @for cell in cells { td { (cell) } } } }
             } }
         } }
         @if view.brokers.iter().any(|broker| broker.response_ms.is_some() && broker.timings.is_none()) {
@@ -130,34 +130,34 @@ fn loads(view: &View) -> Vec<Load<'_>> {
 }
 
 /// Renders a time from a broker's timings. A row is left out if no broker has timings.
-fn timed(it: &Load<'_>, time: impl Fn(&Window) -> Option<f64>) -> Markup {
-    it.broker.timings.as_ref().map_or_else(Markup::default, |window| known(time(window), latency_ms).render())
+fn timed(it: &Load<'_>, time: impl Fn(&Window) -> Option<f64>) -> Html {
+    it.broker.timings.as_ref().map_or_else(Html::default, |window| known(time(window), latency_ms).to_html())
 }
 
-fn stage(it: &Load<'_>, at: usize) -> Markup {
+fn stage(it: &Load<'_>, at: usize) -> Html {
     timed(it, |window| Some(window.produce?.slowest[at]))
 }
 
 /// Renders the average wait at all leaders, of the produce requests that this follower was the last to confirm.
-fn awaited(view: &View, it: &Load<'_>) -> Markup {
+fn awaited(view: &View, it: &Load<'_>) -> Html {
     let mut all = TimeSum::default();
     let waits = view.brokers.iter().flat_map(|leader| &leader.timings).flat_map(|window| &window.waits);
     for (_, sum) in waits.filter(|(follower, _)| follower.0 == it.broker.id) {
         all = TimeSum { count: all.count.saturating_add(sum.count), micros: all.micros.saturating_add(sum.micros) };
     }
-    if all.count > 0 { known(average_ms(all), latency_ms).render() } else { timed(it, |_| None) }
+    if all.count > 0 { known(average_ms(all), latency_ms).to_html() } else { timed(it, |_| None) }
 }
 
 /// Renders a figure from the metadata, unless that is outdated for this broker.
-fn current(it: &Load<'_>, figure: Markup) -> Markup {
-    if it.broker.is_outdated() { Figure::unknown().render() } else { figure }
+fn current(it: &Load<'_>, figure: Html) -> Html {
+    if it.broker.is_outdated() { Figure::unknown().to_html() } else { figure }
 }
 
-fn trouble(number: i64) -> Markup {
+fn trouble(number: i64) -> Html {
     html! { span.warn[number > 0].quiet[number == 0] { (exact(number)) } }
 }
 
-fn quorum(view: &View) -> Markup {
+fn quorum(view: &View) -> Html {
     html! {
         @if let Some(quorum) = &view.quorum {
             h2 { "Quorum " small { "the controllers that vote on the metadata" } }
@@ -174,7 +174,7 @@ fn quorum(view: &View) -> Markup {
 
 #[cfg(test)]
 mod tests {
-    use super::{Figure, ROWS, Render, exact, loads};
+    use super::{Figure, ROWS, ToHtml, exact, loads};
     use crate::cluster::sample::{facts, view_of};
 
     #[test]
@@ -185,7 +185,11 @@ mod tests {
             let (_, cell) = ROWS.iter().find(|(name, _)| *name == label).unwrap();
             let expected = [exact(numbers[0]), Figure::unknown(), exact(numbers[1])];
             for (load, expected) in loads(&view).iter().zip(expected) {
-                assert!(cell(&view, load).0.contains(&expected.render().0), "{label} of {}", load.broker.id);
+                assert!(
+                    cell(&view, load).into_string().contains(&expected.to_html().into_string()),
+                    "{label} of {}",
+                    load.broker.id
+                );
             }
         }
     }

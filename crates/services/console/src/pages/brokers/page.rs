@@ -9,7 +9,7 @@ use crate::parts::number::{bytes, exact};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_wire::ids::BrokerId;
 
 const DISKS: [Column; 5] = [
@@ -59,7 +59,7 @@ fn render(place: &PageAddress, head: &BrokerHead, view: &View) -> Page {
     head.page(place, body)
 }
 
-fn disk(disk: &DiskFacts) -> Markup {
+fn disk(disk: &DiskFacts) -> Html {
     html! {
         tr {
             td.name { (visible(&disk.path)) @if disk.has_failed { " " span.bad { "has failed" } } }
@@ -87,7 +87,7 @@ impl<'a> Share<'a> {
         }
     }
 
-    fn render(&self, place: &PageAddress) -> Markup {
+    fn render(&self, place: &PageAddress) -> Html {
         html! {
             tr {
                 td.name { a href={ (place.topic(self.name)) "/partitions" } { (visible(self.name)) } }

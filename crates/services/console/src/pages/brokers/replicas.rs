@@ -8,7 +8,7 @@ use crate::parts::number::counted;
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{Brokers, Operation, Reassignment, Reassignments, Replicas, TopicDescription};
 use ottla_client::{Topic, TopicPartition};
 use ottla_wire::ids::BrokerId;
@@ -75,7 +75,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     if data.topic.is_some() || data.moves.is_empty() { page.still() } else { page }
 }
 
-fn moves(place: &PageAddress, data: &Data) -> Markup {
+fn moves(place: &PageAddress, data: &Data) -> Html {
     let columns = [
         Column::text("Partition"),
         Column::text("Adding brokers"),
@@ -106,7 +106,7 @@ fn moves(place: &PageAddress, data: &Data) -> Markup {
     }
 }
 
-fn editor(place: &PageAddress, data: &Data, topic: &TopicDescription) -> Markup {
+fn editor(place: &PageAddress, data: &Data, topic: &TopicDescription) -> Html {
     let columns = [
         Column::text("Partition"),
         Column::text("Replicas on brokers"),

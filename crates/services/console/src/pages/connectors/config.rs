@@ -13,7 +13,7 @@ use crate::parts::text::{plain, visible, without_tags};
 use crate::services::connect::{CLASS, Checked, JAVA, Plugin, RUNTIME, Side, Workers};
 use crate::services::{Call, ServiceError};
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_health::jobs::{misspelling, placeholder};
 use ottla_host::secrets::{Config, Secrets};
 use ottla_host::text::unix_lines;
@@ -260,7 +260,7 @@ fn remark(plugin: &Plugin, all: &[Plugin]) -> Option<String> {
 }
 
 /// Puts rows into a folded section for each of their groups. Settings that do nothing come last.
-fn sections(rows: &[&Row], stage: Stage) -> Markup {
+fn sections(rows: &[&Row], stage: Stage) -> Html {
     let mut groups: Vec<&str> = Vec::new();
     for row in rows {
         if !groups.contains(&row.setting.group.as_str()) {
@@ -309,7 +309,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     Page::new(title, body).section("/connectors").still()
 }
 
-fn field(Row { setting, value }: &Row, stage: Stage) -> Markup {
+fn field(Row { setting, value }: &Row, stage: Stage) -> Html {
     let (name, label) = (format!("{FIELD}{}", setting.name), plain(&setting.name));
     let (doc, default) = (plain(&without_tags(&setting.doc)), plain(&setting.default));
     let field = Field::new(&name, &label).hint(&doc).placeholder(&default);

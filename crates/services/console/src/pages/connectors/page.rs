@@ -8,7 +8,7 @@ use crate::parts::text::{lines, visible};
 use crate::parts::{PageAddress, form, segment};
 use crate::services::connect::{Connector, Job};
 use crate::visit::{Outcome, Page, PageContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_health::jobs::{ConnectorFigures, cause_in_trace, dead_letter_topic, sink_group};
 use ottla_host::secrets::Config;
 use std::sync::Arc;
@@ -39,13 +39,13 @@ pub(crate) fn link(place: &PageAddress, name: &str) -> String {
     place.link(&format!("/connectors/{}", segment(name)))
 }
 
-pub(crate) fn state(state: &str) -> Markup {
+pub(crate) fn state(state: &str) -> Html {
     let state = state.to_lowercase();
     html! { span.bad[state == "failed"].warn[state != "failed" && state != "running"] { (visible(&state)) } }
 }
 
 /// Renders what follows the state of a connector whose records do not arrive.
-pub(super) fn problems(connector: &Connector) -> Markup {
+pub(super) fn problems(connector: &Connector) -> Html {
     html! {
         @if connector.flow.blocker.is_some() { span.warn { ", held up" } }
         @if connector.flow.skipped > 0 { span.warn { ", skips records" } }
@@ -122,7 +122,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     Page::new(title, body)
 }
 
-fn flow(place: &PageAddress, data: &Data) -> Markup {
+fn flow(place: &PageAddress, data: &Data) -> Html {
     html! {
         h2 { "Records" }
         dl.facts {
@@ -147,9 +147,9 @@ fn flow(place: &PageAddress, data: &Data) -> Markup {
     }
 }
 
-fn buttons(place: &PageAddress, connector: &Connector) -> Markup {
+fn buttons(place: &PageAddress, connector: &Connector) -> Html {
     let base = link(place, &connector.name);
-    let button = |action: &str, label: &str, fields: Markup| {
+    let button = |action: &str, label: &str, fields: Html| {
         html! { form method="post" action={ (base) "/" (action) } { (fields) button { (label) } } }
     };
     html! {
@@ -177,7 +177,7 @@ fn title(job: &Job) -> String {
     job.task.map_or_else(|| "The connector".to_owned(), |task| format!("Task {task}"))
 }
 
-fn trace(job: &Job) -> Markup {
+fn trace(job: &Job) -> Html {
     let trace: String = job.trace.chars().take(TRACE_CHARS).collect();
     let reason: String = cause_in_trace(&job.trace).chars().take(TRACE_CHARS).collect();
     html! {
@@ -187,14 +187,14 @@ fn trace(job: &Job) -> Markup {
     }
 }
 
-fn jobs(connector: &Connector) -> Markup {
+fn jobs(connector: &Connector) -> Html {
     let rows = html! {
         @for job in &connector.jobs { tr { td { (title(job)) } td { (state(&job.state)) } td { (visible(&job.worker)) } } }
     };
     table::plain(&[Column::text("Instance"), Column::text("State"), Column::text("Worker")], rows)
 }
 
-fn pairs<'a>(titles: [&'static str; 2], rows: impl Iterator<Item = (&'a String, &'a String)>) -> Markup {
+fn pairs<'a>(titles: [&'static str; 2], rows: impl Iterator<Item = (&'a String, &'a String)>) -> Html {
     let rows = html! { @for (name, value) in rows { tr { td.wrap { (visible(name)) } td.wrap { (visible(value)) } } } };
     html! { div.pairs { (table::plain(&titles.map(Column::text), rows)) } }
 }

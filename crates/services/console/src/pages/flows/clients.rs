@@ -9,7 +9,7 @@ use crate::parts::picture::Scale;
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const SORT: &str = "-written";
 const COLUMNS: [Column; 9] = [
@@ -47,7 +47,7 @@ pub(super) fn render(place: &PageAddress, view: &View) -> Page {
 }
 
 /// Renders all clients, or those of a topic with their traffic there.
-pub(super) fn list(place: &PageAddress, view: &View, topic: Option<&str>) -> Markup {
+pub(super) fn list(place: &PageAddress, view: &View, topic: Option<&str>) -> Html {
     let Some(clients) = view.clients() else { return gaps(view) };
     let rows = clients.all.iter().filter_map(|client| {
         let rates = *topic.map_or(Some(&client.rates), |topic| client.topics.get(topic))?;
@@ -65,7 +65,7 @@ pub(super) fn list(place: &PageAddress, view: &View, topic: Option<&str>) -> Mar
 }
 
 /// Renders which clients are missing, if any are.
-pub(super) fn gaps(view: &View) -> Markup {
+pub(super) fn gaps(view: &View) -> Html {
     html! {
         @match view.clients() {
             None => p.empty { "Clients are unknown. Only Ottla's brokers list them, to users with the right DescribeConfigs on the cluster." },
@@ -75,7 +75,7 @@ pub(super) fn gaps(view: &View) -> Markup {
 }
 
 impl ClientRow<'_> {
-    fn render(&self, place: &PageAddress, is_partial: bool) -> Markup {
+    fn render(&self, place: &PageAddress, is_partial: bool) -> Html {
         let ClientFacts { name, connections, address, topics, .. } = self.client;
         let topics: Vec<&str> = topics.keys().map(String::as_str).collect();
         html! {

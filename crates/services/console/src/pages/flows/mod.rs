@@ -15,7 +15,7 @@ use crate::parts::PageAddress;
 use crate::parts::number::counted;
 use crate::visit::{Outcome, Page, PageContext, Route};
 use map::FlowMap;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 #[rustfmt::skip]
 pub(super) const ROUTES: &[Route] = &[
@@ -32,7 +32,7 @@ pub(super) const SAMPLES: &[Sample] = &[
 ];
 
 /// Renders the busiest flows of the cluster.
-pub(super) fn section(place: &PageAddress, view: &View) -> Markup {
+pub(super) fn section(place: &PageAddress, view: &View) -> Html {
     let topics = map::by_importance(view);
     let shown = &topics[..topics.len().min(map::TOPICS_MAX)];
     html! {

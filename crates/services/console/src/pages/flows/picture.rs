@@ -7,7 +7,7 @@ use crate::parts::number::counted;
 use crate::parts::picture::Tone;
 use crate::parts::text::plain;
 use crate::parts::topology::shortened;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// In percent.
 const WIDTH: usize = 22;
@@ -25,7 +25,7 @@ struct Column<'a> {
     height: usize,
 }
 
-pub(super) fn render(map: &FlowMap<'_>) -> Markup {
+pub(super) fn render(map: &FlowMap<'_>) -> Html {
     let all = [&map.writers.stations, &map.topics, &map.readers.stations];
     let height = ROW * all.iter().map(|stations| stations.len()).max().unwrap_or(0);
     let columns = [0, 1, 2].map(|at| Column { stations: all[at], left: at * (WIDTH + GAP), height });
@@ -50,12 +50,12 @@ impl Column<'_> {
     }
 }
 
-fn others(side: &Side<'_>) -> Markup {
+fn others(side: &Side<'_>) -> Html {
     html! { span { @if side.others > 0 { "and " (counted(side.others, "other")) } } }
 }
 
 /// Renders the lines between one side and the topics. The rate `top` gets the thickest line.
-fn lines(side: Column<'_>, topics: Column<'_>, top: f64) -> Markup {
+fn lines(side: Column<'_>, topics: Column<'_>, top: f64) -> Html {
     let [from, to] =
         if side.left < topics.left { [side.left + WIDTH, topics.left] } else { [side.left, topics.left + WIDTH] };
     let bend = from.midpoint(to);
@@ -72,7 +72,7 @@ fn lines(side: Column<'_>, topics: Column<'_>, top: f64) -> Markup {
     }
 }
 
-fn draw(station: &Station<'_>, left: usize, middle: usize) -> Markup {
+fn draw(station: &Station<'_>, left: usize, middle: usize) -> Html {
     let name = plain(station.name);
     let centre = format!("{}%", left + WIDTH / 2);
     let is_topic = station.kind == "topic";

@@ -9,7 +9,7 @@ use crate::parts::picture::Scale;
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 
 /// Rows of each table.
@@ -41,7 +41,7 @@ fn render(place: &PageAddress, view: &View) -> Page {
 }
 
 /// Renders the running brokers whose traffic is missing.
-fn uncounted(view: &View) -> Markup {
+fn uncounted(view: &View) -> Html {
     html! {
         @for id in view.clients().iter().flat_map(|clients| &clients.without_zones) {
             p.warn { "The traffic of broker " (id) " is unknown. It has no " code { "broker.rack" } ", runs an older release, or has not responded." }
@@ -49,7 +49,7 @@ fn uncounted(view: &View) -> Markup {
     }
 }
 
-fn traffic(place: &PageAddress, view: &View, flows: &[ZoneFlow]) -> Markup {
+fn traffic(place: &PageAddress, view: &View, flows: &[ZoneFlow]) -> Html {
     let savings = savings(flows, view);
     let unknown = flows.iter().filter(|flow| flow.path == FlowPath::Unknown && !flow.principal.is_empty());
     let by_topic = |topic: &Option<&str>| match topic {
@@ -80,8 +80,8 @@ fn traffic(place: &PageAddress, view: &View, flows: &[ZoneFlow]) -> Markup {
 fn summed<'a, K: Ord>(
     title: &'static str,
     flows: impl Iterator<Item = (K, &'a ZoneFlow)>,
-    name: impl Fn(&K) -> Markup,
-) -> Markup {
+    name: impl Fn(&K) -> Html,
+) -> Html {
     let mut sums = BTreeMap::<K, PathRates>::new();
     for (key, flow) in flows {
         let sum = sums.entry(key).or_default();
@@ -110,7 +110,7 @@ fn summed<'a, K: Ord>(
     }
 }
 
-fn advice(remedy: ZoneRemedy<'_>) -> Markup {
+fn advice(remedy: ZoneRemedy<'_>) -> Html {
     html! {
         @match remedy {
             ZoneRemedy::PinLeaders { topic, rack } => { "Give topic " (topic) " the setting " code { "ottla.leader.racks=" (visible(rack)) } ". Most of its writes and share fetches come from there." },
@@ -130,11 +130,11 @@ fn label(cause: TrafficCause) -> &'static str {
     }
 }
 
-fn client(id: &str) -> Markup {
+fn client(id: &str) -> Html {
     html! { @if id.is_empty() { "a client without an id" } @else { (visible(id)) } }
 }
 
-fn cell(rate: f64) -> Markup {
+fn cell(rate: f64) -> Html {
     html! { td.n.quiet[rate < 1.0] { (Scale::BytesPerSecond.figure(rate)) } }
 }
 

@@ -8,7 +8,7 @@ use crate::parts::number::{count, counted, exact};
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{Configs, DeadLetters, LeftOut, Operation, RedriveError, SentBack};
 use ottla_search::display::Masks;
 use std::time::Duration;
@@ -125,7 +125,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     data.head.page(place, question.render(place)).still()
 }
 
-fn preview(place: &PageAddress, report: &Report) -> Markup {
+fn preview(place: &PageAddress, report: &Report) -> Html {
     let sent = html! {
         @for SentBack { topic, records, other_readers } in &report.sent {
             tr {

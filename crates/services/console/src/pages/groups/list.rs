@@ -12,7 +12,7 @@ use crate::parts::picture::spark;
 use crate::parts::table::{self, Column, Key, Row, has};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const SORT: &str = "-behind";
 pub(crate) const COLUMNS: [Column; 8] = [
@@ -56,7 +56,7 @@ pub(super) fn render(place: &PageAddress, view: &View) -> Page {
     Page::new("Groups", body)
 }
 
-pub(crate) fn row(place: &PageAddress, view: &View, group: &GroupFacts) -> Markup {
+pub(crate) fn row(place: &PageAddress, view: &View, group: &GroupFacts) -> Html {
     let tone = cells::tone(view, &group.positions);
     let read = group.by_topic().map(|positions| &*positions[0].topic);
     let topics: Vec<&str> = read.filter(|topic| view.application_of(topic) != Some(&*group.name)).collect();

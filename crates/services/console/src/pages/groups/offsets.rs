@@ -13,7 +13,7 @@ use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use jiff::civil::DateTime;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{Correction, Operation, PlannedOffset, Positions, ShareOffsets, StreamsGroup};
 use ottla_client::{Admin, At, Offsets, Topic, TopicPartition};
 use ottla_host::CollectTree;
@@ -211,7 +211,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     data.head.page(place, body).still()
 }
 
-fn preview(place: &PageAddress, data: &Data, plan: &BTreeMap<TopicPartition, PlannedOffset>) -> Markup {
+fn preview(place: &PageAddress, data: &Data, plan: &BTreeMap<TopicPartition, PlannedOffset>) -> Html {
     // A group that is behind the oldest record continues there.
     let step = |(place, planned): (&TopicPartition, &PlannedOffset)| {
         Some(planned.offset.saturating_sub((*data.now.get(place)?).max(planned.start)))
@@ -256,7 +256,7 @@ fn preview(place: &PageAddress, data: &Data, plan: &BTreeMap<TopicPartition, Pla
     Question { title: "Preview", consequence, lacks, form, command: &data.command }.render(place)
 }
 
-fn effect(step: Option<i64>, correction: Option<Correction>) -> Markup {
+fn effect(step: Option<i64>, correction: Option<Correction>) -> Html {
     html! {
         @match step {
             None => "begins here",

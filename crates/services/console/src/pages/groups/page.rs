@@ -13,7 +13,7 @@ use crate::parts::picture::{Plot, Scale, Tone, plot};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{Group, GroupDescription, ShareGroup, StreamsGroup, StreamsGroupDescription};
 use ottla_client::{Admin, RequestError, TopicPartition};
 use std::collections::BTreeMap;
@@ -222,7 +222,7 @@ fn pace(view: &View, group: &GroupFacts) -> Option<String> {
     })
 }
 
-fn plots(place: &PageAddress, view: &View, group: &GroupFacts) -> Markup {
+fn plots(place: &PageAddress, view: &View, group: &GroupFacts) -> Html {
     let window = past::window(place);
     let progress = group.progress();
     let one = |title, figure, value, scale| {
@@ -240,7 +240,7 @@ fn plots(place: &PageAddress, view: &View, group: &GroupFacts) -> Markup {
     }
 }
 
-fn member_table(members: &Result<Vec<Member>, Problem>) -> Markup {
+fn member_table(members: &Result<Vec<Member>, Problem>) -> Html {
     let rows = |members: &[Member]| {
         html! {
             @for Member { id, client, host, assigned } in members.iter().take(MEMBERS_SHOWN) {
@@ -259,7 +259,7 @@ fn member_table(members: &Result<Vec<Member>, Problem>) -> Markup {
 }
 
 impl PartitionRow<'_> {
-    fn render(&self, place: &PageAddress, view: &View, knows_members: bool) -> Markup {
+    fn render(&self, place: &PageAddress, view: &View, knows_members: bool) -> Html {
         let TopicPartition { topic, partition } = &self.place;
         let tone = cells::tone(view, self.position.map_or(&[], slice::from_ref));
         let next = self.position.map(|position| position.next);

@@ -6,7 +6,7 @@ use crate::parts::PageAddress;
 use crate::parts::number::{counted, span_ms};
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_health::jobs::MIRROR_BEHIND_MS;
 use ottla_host::CollectTree;
 use ottla_metadata::mirror::{BOOTSTRAP_SERVERS, State};
@@ -23,7 +23,7 @@ const COLUMNS: [Column; 5] = [
     Column::number("Lag in time"),
 ];
 
-pub(super) fn section(place: &PageAddress, mirrors: &[MirrorView]) -> Markup {
+pub(super) fn section(place: &PageAddress, mirrors: &[MirrorView]) -> Html {
     let rows = html! {
         @for view in mirrors {
             tr {
@@ -62,7 +62,7 @@ fn furthest_behind(view: &MirrorView) -> Vec<&TopicView> {
     topics
 }
 
-fn figures(partitions: &[&PartitionView]) -> Markup {
+fn figures(partitions: &[&PartitionView]) -> Html {
     let states: BTreeSet<&str> = partitions.iter().map(|partition| partition.state_name()).collect_tree();
     let lag = Lag::of(partitions.iter().copied());
     let records = Total::Exactly(lag.records).partial_if(lag.unknown > 0 || lag.is_outdated);

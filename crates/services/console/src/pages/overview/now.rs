@@ -12,7 +12,7 @@ use crate::parts::picture::{Plot, Scale, plot};
 use crate::parts::text::visible;
 use crate::parts::{PageAddress, table};
 use crate::visit::{Outcome, Page, PageContext, Resource, Rights};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_health::findings::{Finding, Kind, notices};
 
 const FINDINGS_SHOWN: usize = 12;
@@ -58,7 +58,7 @@ pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
     Page::new("Now", body)
 }
 
-fn plots(place: &PageAddress, view: &View) -> Markup {
+fn plots(place: &PageAddress, view: &View) -> Html {
     let (traffic, window) = (Traffic::of(view), past::window(place));
     let one = |title, figure, value, scale| {
         let points = &view.past(None, figure, window);
@@ -79,7 +79,7 @@ fn plots(place: &PageAddress, view: &View) -> Markup {
     }
 }
 
-fn furthest_behind(place: &PageAddress, view: &View) -> Markup {
+fn furthest_behind(place: &PageAddress, view: &View) -> Html {
     let mut worst: Vec<(Option<i64>, &GroupFacts)> = Vec::new();
     for group in view.groups.iter().filter(|group| group.progress().lag().bound() > Some(0)) {
         let behind = group.progress().behind_ms().bound();
@@ -113,7 +113,7 @@ fn none_behind(view: &View) -> &'static str {
     }
 }
 
-fn changes(place: &PageAddress, view: &View) -> Markup {
+fn changes(place: &PageAddress, view: &View) -> Html {
     html! {
         @if !view.changes.is_empty() {
             h2 { "Recent changes" }

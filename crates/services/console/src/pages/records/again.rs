@@ -12,7 +12,7 @@ use crate::parts::form::{Field, Submit, confirm, hidden, post};
 use crate::parts::number::{counted, exact};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::Operation;
 use ottla_client::{NewRecord, Receipt};
 use ottla_host::CollectTree;
@@ -78,7 +78,7 @@ pub(super) fn render(place: &PageAddress, head: &TopicHead, Chosen { hits, rest,
     head.page(place, body).still()
 }
 
-fn form(place: &PageAddress, topic: &str, hits: &[Hit], rest: &Cursor) -> Markup {
+fn form(place: &PageAddress, topic: &str, hits: &[Hit], rest: &Cursor) -> Html {
     let origins: BTreeSet<Option<&str>> = hits.iter().map(letters::origin).collect_tree();
     let named: Vec<&str> = origins.iter().flatten().take(NAMES_MAX).map(|name| content::start(name, 249)).collect();
     let (to, hint) = match named[..] {

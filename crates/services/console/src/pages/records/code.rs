@@ -4,7 +4,7 @@ use crate::parts::copy;
 use crate::parts::form::quoted;
 use crate::parts::text::{is_hidden, lines};
 use crate::visit::PageContext;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_search::display::{Body, Format, Hit, Shown};
 
 /// Larger records make no example.
@@ -32,7 +32,7 @@ impl Connection {
 }
 
 /// Renders the four ways. It renders nothing for a record that is not plain text.
-pub(super) fn same_step(connection: &Connection, topic: &str, hit: &Hit) -> Markup {
+pub(super) fn same_step(connection: &Connection, topic: &str, hit: &Hit) -> Html {
     let Some(example) = Example::of(topic, hit) else { return html! {} };
     let bootstrap = literal(&connection.bootstrap);
     let programs = [

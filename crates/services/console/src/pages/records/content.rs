@@ -5,7 +5,7 @@ use super::source::{READING, passing};
 use crate::parts::number::{bytes, exact, time};
 use crate::parts::text::{lines, visible};
 use crate::parts::{PageAddress, copy};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_host::WallClock;
 use ottla_search::Marks;
 use ottla_search::display::{Body, Hit, LINE_BYTES, Shown, hex, json_tokens};
@@ -15,7 +15,7 @@ const BYTES_PER_ROW: usize = 16;
 const PAYLOAD: &str = "payload of a JsonConverter envelope";
 
 /// Renders the cells of a row: time, partition, offset, key, format and value.
-pub(super) fn cells(hit: &Hit, marks: &Marks, usual: &Usual<'_>, columns: &FieldColumns<'_>) -> Markup {
+pub(super) fn cells(hit: &Hit, marks: &Marks, usual: &Usual<'_>, columns: &FieldColumns<'_>) -> Html {
     html! {
         span.when { (when(hit)) }
         span.n { (hit.partition) }
@@ -40,12 +40,12 @@ pub(super) fn without_envelopes(hit: &Hit) -> Hit {
 }
 
 /// Renders the time of a record.
-pub(super) fn when(hit: &Hit) -> Markup {
+pub(super) fn when(hit: &Hit) -> Html {
     html! { @if hit.timestamp < 0 { small { "no time" } } @else { (time(WallClock(hit.timestamp))) } }
 }
 
 /// Renders key, value and headers, each up to `bytes_max` bytes.
-pub(super) fn parts(place: &PageAddress, topic: &str, hit: &Hit, marks: &Marks, bytes_max: usize) -> Markup {
+pub(super) fn parts(place: &PageAddress, topic: &str, hit: &Hit, marks: &Marks, bytes_max: usize) -> Html {
     let button = |name: &str| {
         let link = format!("{}/records/{}/{}/{name}/text", place.topic(topic), hit.partition, hit.offset);
         copy::fetched(&format!("the {name}"), &passing(place, link, &READING))
@@ -67,7 +67,7 @@ pub(super) fn parts(place: &PageAddress, topic: &str, hit: &Hit, marks: &Marks, 
     }
 }
 
-fn part(name: &str, shown: &Shown, copy: &Markup, marks: &Marks, bytes_max: usize) -> Markup {
+fn part(name: &str, shown: &Shown, copy: &Html, marks: &Marks, bytes_max: usize) -> Html {
     html! {
         dt { (name) @if shown.body != Body::Null { " " small { (shown.format) ", " (bytes(shown.size as i64)) } " " (copy) } }
         dd { pre { (block(&shown.body, marks, bytes_max)) } @if let Some(remark) = &shown.remark { p.warn { (visible(remark)) } } }
@@ -75,7 +75,7 @@ fn part(name: &str, shown: &Shown, copy: &Markup, marks: &Marks, bytes_max: usiz
 }
 
 /// Renders the start of a body in one line.
-pub(super) fn line(body: &Body, marks: &Marks) -> Markup {
+pub(super) fn line(body: &Body, marks: &Marks) -> Html {
     match (body.placeholder(), body) {
         (Some(word), _) => html! { small { (word) } },
         // The style sheet adds the label, so that a person who copies the cell does not get it.
@@ -87,7 +87,7 @@ pub(super) fn line(body: &Body, marks: &Marks) -> Markup {
     }
 }
 
-fn block(body: &Body, marks: &Marks, bytes_max: usize) -> Markup {
+fn block(body: &Body, marks: &Marks, bytes_max: usize) -> Html {
     let (shown, left) = match body {
         Body::Json(text) => (json_text(start(text, bytes_max), marks, Some(0)), text.len().saturating_sub(bytes_max)),
         Body::Text(text) if !text.is_empty() => {
@@ -104,7 +104,7 @@ pub(super) fn start(text: &str, bytes_max: usize) -> &str {
     &text[..text.floor_char_boundary(bytes_max)]
 }
 
-fn dump(all: &[u8]) -> Markup {
+fn dump(all: &[u8]) -> Html {
     let letter = |byte: &u8| if byte.is_ascii_graphic() { char::from(*byte) } else { '.' };
     html! {
         @for (at, row) in all.chunks(BYTES_PER_ROW).enumerate() {
@@ -114,7 +114,7 @@ fn dump(all: &[u8]) -> Markup {
     }
 }
 
-fn marked(text: &str, marks: &Marks, render: fn(&str) -> Markup) -> Markup {
+fn marked(text: &str, marks: &Marks, render: fn(&str) -> Html) -> Html {
     if marks.text.is_empty() {
         return render(text);
     }
@@ -122,7 +122,7 @@ fn marked(text: &str, marks: &Marks, render: fn(&str) -> Markup) -> Markup {
 }
 
 /// Renders JSON that may be cut off: with a line for each value if there is a `depth`, and else in one line.
-fn json_text(text: &str, marks: &Marks, mut depth: Option<usize>) -> Markup {
+fn json_text(text: &str, marks: &Marks, mut depth: Option<usize>) -> Html {
     let tokens: Vec<&str> = json_tokens(text).map(|place| &text[place]).collect();
     let token = |at: Option<usize>| at.and_then(|at| tokens.get(at)).copied().unwrap_or_default();
     html! {

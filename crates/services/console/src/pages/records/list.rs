@@ -13,7 +13,7 @@ use crate::parts::form::{Field, choices, hidden};
 use crate::parts::number::{count, counted, exact};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::Operation;
 use ottla_net::http::StatusCode;
 use ottla_search::display::{Format, Hit};
@@ -134,7 +134,7 @@ pub(super) fn render(
     head.page(place, body).still().status(progress.as_ref().map_or_else(|problem| problem.status, |_| StatusCode::OK))
 }
 
-fn form(place: &PageAddress) -> Markup {
+fn form(place: &PageAddress) -> Html {
     let given = |name| place.parameter(name);
     let formats = Format::ALL.map(|(_, name, label)| (name, label));
     let has_more = READING.iter().chain(&["partition", "partitions"]).any(|name| !given(name).is_empty());
@@ -164,7 +164,7 @@ fn form(place: &PageAddress) -> Markup {
     }
 }
 
-fn results(place: &PageAddress, progress: &Progress) -> Markup {
+fn results(place: &PageAddress, progress: &Progress) -> Html {
     let marks = Marks::of(&progress.query.filter);
     let usual = Usual::of(&progress.query.topic, &progress.found.hits, place.parameter("usual"));
     let hits = &progress.found.hits;
@@ -215,7 +215,7 @@ fn more(
     (goes_on && !found.is_full).then(|| place.with(&sums))
 }
 
-fn following(place: &PageAddress, progress: &Progress) -> Markup {
+fn following(place: &PageAddress, progress: &Progress) -> Html {
     let skipped = progress.query.since.as_ref().map_or(0, |_| progress.found.rest.count());
     html! {
         button.running type="button" data-stop { "Stop" }
@@ -227,7 +227,7 @@ fn following(place: &PageAddress, progress: &Progress) -> Markup {
     }
 }
 
-fn status(place: &PageAddress, progress: &Progress) -> Markup {
+fn status(place: &PageAddress, progress: &Progress) -> Html {
     let Progress { query, found, searched, hits, .. } = progress;
     let total = searched.saturating_add(found.rest.count());
     let is_narrowed = query.is_narrowed();
@@ -259,7 +259,7 @@ fn status(place: &PageAddress, progress: &Progress) -> Markup {
 }
 
 /// Renders the link to the next page. Without script, that page takes its whole time in one request.
-fn further(place: &PageAddress, Progress { found, searched, .. }: &Progress) -> Markup {
+fn further(place: &PageAddress, Progress { found, searched, .. }: &Progress) -> Html {
     let rest = found.rest.to_string();
     let searched = searched.to_string();
     let skipped = if skips_remote(place, found) { "true" } else { "" };
@@ -282,7 +282,7 @@ fn further(place: &PageAddress, Progress { found, searched, .. }: &Progress) -> 
     }
 }
 
-fn row(place: &PageAddress, name: &str, hit: &Hit, marks: &Marks, cells: &Markup) -> Markup {
+fn row(place: &PageAddress, name: &str, hit: &Hit, marks: &Marks, cells: &Html) -> Html {
     let Hit { partition, offset, .. } = hit;
     let topic = place.topic(name);
     let link = |path: String| passing(place, path, &READING);

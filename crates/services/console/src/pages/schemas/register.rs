@@ -8,7 +8,7 @@ use crate::parts::form::{self, Field, Submit};
 use crate::parts::text::{lines, visible};
 use crate::services::registry::registration;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_net::http::StatusCode;
 use ottla_schema::Format;
 use ottla_schema::client::stored::{Reference, Schema, Version};
@@ -100,7 +100,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     Page::new("Register a schema", body).section("/schemas").still()
 }
 
-fn verdict(place: &PageAddress, Data { subject, schema, .. }: &Data, check: &Check, imports: &str) -> Markup {
+fn verdict(place: &PageAddress, Data { subject, schema, .. }: &Data, check: &Check, imports: &str) -> Html {
     let fields = [
         ("subject", subject.as_str()),
         ("format", schema.format.name()),

@@ -7,7 +7,7 @@ use crate::parts::number::counted;
 use crate::parts::text::{lines, visible};
 use crate::parts::{PageAddress, copy, segment};
 use crate::visit::{Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_net::http::escape;
 use ottla_schema::Format;
 use ottla_schema::client::stored::Version;
@@ -117,7 +117,7 @@ fn rule(compatibility: &str) -> &'static str {
     LEVELS.iter().find(|(level, _)| *level == compatibility).map_or("", |(_, rule)| rule)
 }
 
-fn versions(place: &PageAddress, data: &Data, parameter: &str, chosen: i32) -> Markup {
+fn versions(place: &PageAddress, data: &Data, parameter: &str, chosen: i32) -> Html {
     let first = data.numbers.partition_point(|number| *number < chosen).saturating_sub(LINKS_MAX / 2);
     let shown = data.version.number.to_string();
     html! {
@@ -130,7 +130,7 @@ fn versions(place: &PageAddress, data: &Data, parameter: &str, chosen: i32) -> M
 }
 
 /// Returns the text of a schema, with the lines marked in which it differs from `before`.
-pub(super) fn text(before: &str, after: &str) -> Markup {
+pub(super) fn text(before: &str, after: &str) -> Html {
     let (before, after) = (difference::in_lines(before), difference::in_lines(after));
     html! {
         pre.text.difference {

@@ -4,23 +4,23 @@ use crate::parts::form::quoted;
 use crate::parts::text::visible;
 use crate::parts::{PageAddress, form};
 use crate::visit::{PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::ByPartition;
 
 /// The question before an action.
 pub(crate) struct Question<'a> {
     pub(crate) title: &'a str,
     /// What will happen.
-    pub(crate) consequence: Markup,
+    pub(crate) consequence: Html,
     /// The right that the user lacks: `Delete on the topic`.
     pub(crate) lacks: Option<&'a str>,
-    pub(crate) form: Markup,
+    pub(crate) form: Html,
     /// Empty if the command depends on what is typed. It is then shown with the result.
     pub(crate) command: &'a str,
 }
 
 impl Question<'_> {
-    pub(crate) fn render(&self, place: &PageAddress) -> Markup {
+    pub(crate) fn render(&self, place: &PageAddress) -> Html {
         html! {
             section.action {
                 h2 { (visible(self.title)) }

@@ -7,7 +7,7 @@ use crate::parts::PageAddress;
 use crate::parts::number::{Figure, counted, exact, rate, span_ms};
 use crate::parts::picture::{self, Tone};
 use crate::parts::text::visible;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_health::findings::{Finding, Kind, Severity, is_near_loss};
 use ottla_wire::ids::BrokerId;
 
@@ -16,7 +16,7 @@ const BEHIND_MS: i64 = 60_000;
 /// Names in one cell.
 const NAMES_MAX: usize = 3;
 
-pub(crate) fn findings(place: &PageAddress, facts: &Facts, findings: &[&Finding]) -> Markup {
+pub(crate) fn findings(place: &PageAddress, facts: &Facts, findings: &[&Finding]) -> Html {
     html! {
         ul.findings {
             @for finding in findings {
@@ -46,7 +46,7 @@ pub(crate) fn tone_of(finding: &Finding) -> Tone {
 }
 
 /// Renders the findings about one topic, group or broker.
-pub(crate) fn findings_about(place: &PageAddress, view: &View, subject: &Subject) -> Markup {
+pub(crate) fn findings_about(place: &PageAddress, view: &View, subject: &Subject) -> Html {
     findings(
         place,
         view,
@@ -63,16 +63,16 @@ pub(crate) fn link(place: &PageAddress, subject: &Subject) -> String {
 }
 
 /// Renders the link to a group. The group of a stored query appears under the name of that query.
-pub(crate) fn group(place: &PageAddress, facts: &Facts, name: &str) -> Markup {
+pub(crate) fn group(place: &PageAddress, facts: &Facts, name: &str) -> Html {
     html! { a href=(place.group(name)) { (visible(facts.group_title(name))) } }
 }
 
-pub(crate) fn topic(place: &PageAddress, name: &str) -> Markup {
+pub(crate) fn topic(place: &PageAddress, name: &str) -> Html {
     html! { a href=(place.topic(name)) { (visible(name)) } }
 }
 
 /// Renders the first of some names as links, and the number of the others.
-pub(crate) fn names(names: &[&str], link: &dyn Fn(&str) -> Markup) -> Markup {
+pub(crate) fn names(names: &[&str], link: &dyn Fn(&str) -> Html) -> Html {
     html! {
         @for (index, name) in names.iter().take(NAMES_MAX).enumerate() { @if index > 0 { small { ", " } } (link(name)) }
         @if names.len() > NAMES_MAX { small { " and " (counted(names.len() - NAMES_MAX, "other")) } }
@@ -114,7 +114,7 @@ pub(crate) fn rate_key(records: Total<f64>) -> i64 {
 }
 
 /// Renders where a group reads in a partition, or why that is not known.
-pub(crate) fn strip(facts: &Facts, position: Option<&Position>, tone: Tone) -> Markup {
+pub(crate) fn strip(facts: &Facts, position: Option<&Position>, tone: Tone) -> Html {
     let Some(position) = position else { return html! { small { "no committed offset" } } };
     let partition = facts.partition(&position.topic, position.partition);
     match (partition.and_then(|partition| partition.log), position.lag) {
@@ -142,7 +142,7 @@ pub(crate) fn tone(facts: &Facts, positions: &[Position]) -> Tone {
 }
 
 /// Renders the cell of a lag in time. Less than a second counts as one.
-pub(crate) fn behind(ms: Total<i64>, tone: Tone) -> Markup {
+pub(crate) fn behind(ms: Total<i64>, tone: Tone) -> Html {
     html! { td.n.quiet[ms.exact() == Some(0)].warn[tone == Tone::Warn].bad[tone == Tone::Bad] { (total(ms, age)) } }
 }
 
@@ -151,6 +151,6 @@ pub(crate) fn age(ms: i64) -> Figure {
 }
 
 /// Renders the cell of a lag in offsets, with all digits.
-pub(crate) fn lag(records: Total<i64>) -> Markup {
+pub(crate) fn lag(records: Total<i64>) -> Html {
     html! { td.n.quiet[records.exact() == Some(0)] { (total(records, exact)) } }
 }

@@ -2,7 +2,7 @@
 
 use crate::cluster::facts::{Facts, GroupFacts, GroupKind, TopicFacts};
 use crate::parts::number::counted;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::Setting;
 use ottla_metadata::internal::{is_internal_topic, may_tier};
 use ottla_metadata::mirror::{MirrorTopic, State};
@@ -12,7 +12,7 @@ use ottla_metadata::settings::topic::{DELETE_PROTECTION, is_protected};
 const KEEPS_RECORDS: &str = "Brokers delete records only from a topic whose cleanup.policy includes delete.";
 
 /// Renders `form` unless there is an obstacle.
-pub(crate) fn unless(obstacle: Option<&str>, form: Markup) -> Markup {
+pub(crate) fn unless(obstacle: Option<&str>, form: Html) -> Html {
     obstacle.map_or(form, |obstacle| html! { p.warn { (obstacle) } })
 }
 

@@ -4,7 +4,7 @@ use crate::cluster::facts::TopicFacts;
 use crate::cluster::history::Window;
 use crate::parts::PageAddress;
 use crate::visit::PageContext;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{At, LogOffsets};
 use ottla_client::{Admin, TopicPartition, pipelined};
 use ottla_host::{CollectTree, WallClock};
@@ -43,7 +43,7 @@ pub(crate) fn window(place: &PageAddress) -> Window {
 }
 
 /// Renders the heading above plots, with the choice of their length.
-pub(crate) fn heading(place: &PageAddress, title: &str) -> Markup {
+pub(crate) fn heading(place: &PageAddress, title: &str) -> Html {
     let chosen = window(place).step_ms;
     html! {
         h2 { (title) small.spans {

@@ -10,7 +10,7 @@ use crate::parts::number::{bytes, span_ms};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::{visible, without_tags};
 use crate::visit::{Answer, Outcome, PageContext, Problem, Rights};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{ConfigKind, Configs, DocumentedSetting, Operation, Setting, SettingSource};
 use ottla_host::secrets::HIDDEN;
 use ottla_metadata::settings::dynamic::FIXED;
@@ -132,14 +132,14 @@ fn find<'a>(settings: &'a [DocumentedSetting], name: &str) -> Result<&'a Documen
 }
 
 /// Returns the list, or the one setting that the parameter `name` chooses.
-pub(crate) fn render(place: &PageAddress, data: &Data) -> Result<Markup, Problem> {
+pub(crate) fn render(place: &PageAddress, data: &Data) -> Result<Html, Problem> {
     match place.query.get("name") {
         Some(name) => Ok(render_one(place, data, find(&data.settings, name)?)),
         None => Ok(render_list(place, data)),
     }
 }
 
-fn render_list(place: &PageAddress, data: &Data) -> Markup {
+fn render_list(place: &PageAddress, data: &Data) -> Html {
     let cut = table::cut(place, data.settings.iter().collect(), SORT);
     let columns = [
         Column::text("Setting").sorted("name"),
@@ -174,7 +174,7 @@ fn takes_effect(setting: &Setting) -> &'static str {
     }
 }
 
-fn render_one(place: &PageAddress, data: &Data, DocumentedSetting { setting, doc, .. }: &DocumentedSetting) -> Markup {
+fn render_one(place: &PageAddress, data: &Data, DocumentedSetting { setting, doc, .. }: &DocumentedSetting) -> Html {
     let consequence = html! {
         p { (visible(&without_tags(doc))) }
         dl.facts {
@@ -197,7 +197,7 @@ fn render_one(place: &PageAddress, data: &Data, DocumentedSetting { setting, doc
     Question { title: &setting.name, consequence, lacks: lacks(data.may_alter, right), form, command: "" }.render(place)
 }
 
-fn forms(place: &PageAddress, data: &Data, setting: &Setting) -> Markup {
+fn forms(place: &PageAddress, data: &Data, setting: &Setting) -> Html {
     let field = Field::new("value", "New value").value(setting.value.as_deref().unwrap_or_default());
     let shared = html! {
         (form::hidden("name", &setting.name))
@@ -308,7 +308,7 @@ fn source(source: SettingSource) -> &'static str {
     }
 }
 
-fn default(setting: &Setting) -> Markup {
+fn default(setting: &Setting) -> Html {
     if setting.source == SettingSource::Default {
         return value(setting, setting.value.as_deref(), SettingSource::Default);
     }
@@ -325,7 +325,7 @@ fn unit(name: &str) -> Option<&str> {
 }
 
 /// Returns a value, and beside a large number what it amounts to.
-fn value(setting: &Setting, text: Option<&str>, source: SettingSource) -> Markup {
+fn value(setting: &Setting, text: Option<&str>, source: SettingSource) -> Html {
     let Some(text) = text.filter(|text| !text.is_empty()) else {
         return html! { i { @if setting.is_sensitive && source != SettingSource::Default { "secret" } @else { "none" } } };
     };

@@ -4,7 +4,7 @@ use super::results::ResultRow;
 use crate::parts::number::{counted, dated, exact};
 use crate::parts::picture::round_up;
 use crate::parts::text::visible;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_host::WallClock;
 use ottla_schema::value::calendar;
 use ottla_sql::{ResultColumn, SqlType};
@@ -88,7 +88,7 @@ impl<'a> TimeChart<'a> {
     }
 
     /// All plots have the same axis of time, and those of one column have the same axis of values.
-    pub(super) fn render(&self) -> Markup {
+    pub(super) fn render(&self) -> Html {
         let plots = self.numbers.iter().flat_map(|column| self.series.keys().map(|label| (*column, *label)));
         let others = (self.numbers.len() * self.series.len()).saturating_sub(PLOTS_MAX);
         html! {
@@ -132,7 +132,7 @@ impl<'a> TimeChart<'a> {
         [line, dots]
     }
 
-    fn plot(&self, column: usize, label: Option<&'a str>) -> Markup {
+    fn plot(&self, column: usize, label: Option<&'a str>) -> Html {
         let (points, range) = (&self.series[&label], self.range(column));
         let [line, dots] = self.paths(points, column, range);
         let list = |text: &dyn Fn(i64, &ResultRow) -> String| {
@@ -186,7 +186,7 @@ mod tests {
         let columns = Vec::from_iter(names.split(',').map(|name| ResultColumn { name: name.to_owned(), of: of(name) }));
         let cells = |row: &str| row.split(',').map(|cell| (cell != "NULL").then(|| cell.to_owned())).collect();
         let rows: Vec<ResultRow> = rows.split(' ').map(|row| (cells(row), false)).collect();
-        TimeChart::of(&columns, &rows).map(|chart| chart.render().0)
+        TimeChart::of(&columns, &rows).map(|chart| chart.render().into_string())
     }
 
     #[test]

@@ -8,7 +8,7 @@ use super::session::{execute, with_session};
 use crate::parts::{PageAddress, form};
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use bytes::Bytes;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_net::http::{StatusCode, escape};
 use ottla_search::sheet::csv;
 use ottla_sql::{CsvMarks, ResultColumn, ResultSink, SqlSession, Value, parse};
@@ -55,7 +55,7 @@ fn is_downloadable(script: &str) -> bool {
 }
 
 /// Renders the links that download the last result of a script.
-pub(super) fn links(place: &PageAddress, script: &str) -> Markup {
+pub(super) fn links(place: &PageAddress, script: &str) -> Html {
     let link = |format| format!("{}?as={format}&text={}", place.link("/~sql/download"), escape(script));
     html! { @if is_downloadable(script) {
         a.button href=(link("csv")) { "Download CSV" } a.button href=(link("jsonl")) { "Download JSON" }

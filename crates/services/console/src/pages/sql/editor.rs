@@ -9,7 +9,7 @@ use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::text::lines;
 use crate::visit::{Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_net::http::{StatusCode, escape};
 use ottla_sql::{Statement, parse};
 
@@ -98,7 +98,7 @@ pub(super) fn result_link(place: &PageAddress, script: &str) -> String {
 }
 
 /// Renders the heading of the section with its tabs.
-pub(super) fn heading(place: &PageAddress) -> Markup {
+pub(super) fn heading(place: &PageAddress) -> Html {
     let queries = place.link("/~sql/queries");
     let is_editor = !place.is_within(&queries);
     html! {
@@ -118,7 +118,7 @@ pub(super) fn render(place: &PageAddress, data: &EditorData) -> Page {
     Page::new("SQL", body).section(SECTION).still()
 }
 
-fn statements(place: &PageAddress, data: &EditorData) -> Markup {
+fn statements(place: &PageAddress, data: &EditorData) -> Html {
     let hint = "Ctrl+Enter runs the statements. A result with a time and numbers is drawn. SHOW FUNCTIONS lists the functions.";
     let has_rows = data.shown.iter().any(|part| matches!(part, OutputPart::Rows(_)));
     html! {

@@ -12,7 +12,7 @@ use crate::parts::table::{self, Column};
 use crate::parts::text::{lines, visible};
 use crate::parts::{PageAddress, segment};
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_net::http::{StatusCode, response};
 use ottla_sql::{CATALOG_TOPIC, QueryStatus};
 
@@ -68,7 +68,7 @@ pub(crate) fn link(place: &PageAddress, connector: &str) -> String {
     place.link(&format!("/~sql/queries/{}", segment(connector)))
 }
 
-fn lag(query: &QueryStatus) -> Markup {
+fn lag(query: &QueryStatus) -> Html {
     html! { @match query.lag { Some(lag) => (exact(lag)), None => span.quiet { "unknown" } } }
 }
 

@@ -3,7 +3,7 @@
 use super::chart::TimeChart;
 use crate::parts::number::counted;
 use crate::parts::text::{lines, visible};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_sql::{QueryDeadline, ResultColumn, ResultSink, SqlType, Value};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -131,7 +131,7 @@ impl ResultSink for PageSink {
 }
 
 impl OutputPart {
-    pub(super) fn render(&self) -> Markup {
+    pub(super) fn render(&self) -> Html {
         html! {
             @match self {
                 OutputPart::Done(text) if text.contains('\n') => pre.text { (lines(text)) },
@@ -150,7 +150,7 @@ impl ResultRows {
         TimeChart::of(&self.columns, &self.rows).filter(|_| !self.may_delete)
     }
 
-    fn render(&self) -> Markup {
+    fn render(&self) -> Html {
         let Some(chart) = self.chart() else { return self.table() };
         html! {
             @if chart.is_crowded() { (self.table()) }
@@ -160,7 +160,7 @@ impl ResultRows {
         }
     }
 
-    fn table(&self) -> Markup {
+    fn table(&self) -> Html {
         let ResultRows { columns, rows, .. } = self;
         html! {
             div.table.result tabindex="0" role="group" aria-label="Result" { table {

@@ -9,7 +9,7 @@ use crate::parts::PageAddress;
 use crate::parts::number::counted;
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_net::http::escape;
 
 const TOPICS_MAX: usize = 500;
@@ -48,14 +48,14 @@ impl TopicList {
     }
 
     /// Renders a link that runs a statement on one of these topics.
-    pub(super) fn example(&self, place: &PageAddress) -> Markup {
+    pub(super) fn example(&self, place: &PageAddress) -> Html {
         html! { @if let Some(topic) = self.names.first() {
             p.quiet { "Try " a.link href=(first_query(place, topic)) { (visible(&first_statement(topic))) } }
         } }
     }
 
     /// The script replaces the link to the columns by their list when a topic is unfolded.
-    pub(super) fn render(&self, place: &PageAddress) -> Markup {
+    pub(super) fn render(&self, place: &PageAddress) -> Html {
         html! { @if !self.names.is_empty() { aside.sources aria-label="Topics" {
             h2 { "Topics" }
             input type="search" aria-label="Find a topic" placeholder="Part of a name" hidden;
@@ -70,7 +70,7 @@ impl TopicList {
 }
 
 /// Renders a button with which the script puts a name into the editor.
-fn insertion(name: &str, label: &str) -> Markup {
+fn insertion(name: &str, label: &str) -> Html {
     html! { button.insert type="button" data-insert=(quoted(name)) { (visible(label)) } }
 }
 

@@ -9,7 +9,7 @@ use crate::parts::number::{bytes, counted};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 
 const SORT: &str = "-behind";
@@ -76,7 +76,7 @@ pub(super) fn render(place: &PageAddress, facts: &Facts) -> Page {
     Page::new("Streams", body)
 }
 
-fn applications(place: &PageAddress, listed: Vec<Listed<'_>>) -> Markup {
+fn applications(place: &PageAddress, listed: Vec<Listed<'_>>) -> Html {
     let cut = table::cut(place, listed, SORT);
     let columns = [
         Column::text("Application").sorted("name"),
@@ -102,7 +102,7 @@ fn applications(place: &PageAddress, listed: Vec<Listed<'_>>) -> Markup {
 }
 
 /// Returns a table of topics with their sizes.
-pub(super) fn orphans(place: &PageAddress, topics: &[(&str, Option<i64>)]) -> Markup {
+pub(super) fn orphans(place: &PageAddress, topics: &[(&str, Option<i64>)]) -> Html {
     let rows = html! {
         @for (topic, size) in topics.iter().take(ORPHANS_MAX) {
             tr {

@@ -10,7 +10,7 @@ use crate::parts::text::visible;
 use crate::parts::topology::{Node, Shape, Topology};
 use crate::parts::{PageAddress, segment};
 use crate::visit::{Outcome, Page, PageContext, Resource};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::Operation;
 
 /// Sub-topologies that the picture shows.
@@ -33,7 +33,7 @@ pub(super) fn link(place: &PageAddress, name: &str) -> String {
     place.link(&format!("/streams/{}", segment(name)))
 }
 
-pub(super) fn heading(application: &Application) -> Markup {
+pub(super) fn heading(application: &Application) -> Html {
     let members = counted(application.members.len(), "member");
     html! { h1 { (visible(&application.name)) " " small { "Streams application, " (members) ", " (application.state.to_lowercase()) } } }
 }
@@ -117,7 +117,7 @@ fn short<'a>(application: &Application, topic: &'a str) -> &'a str {
     topic.get(application.name.len() + 1..).filter(|_| is_internal).unwrap_or(topic)
 }
 
-fn restores(application: &Application) -> Markup {
+fn restores(application: &Application) -> Html {
     let columns = [
         Column::text("Task"),
         Column::text("Member").wide(),
@@ -139,7 +139,7 @@ fn restores(application: &Application) -> Markup {
     table::plain(&columns, rows)
 }
 
-fn members(application: &Application) -> Markup {
+fn members(application: &Application) -> Html {
     let columns = [
         Column::text("Member"),
         Column::text("Host").wide(),

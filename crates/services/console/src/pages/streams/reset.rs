@@ -8,7 +8,7 @@ use crate::parts::PageAddress;
 use crate::parts::form::{self, Submit};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::Operation;
 use ottla_client::{At, Offsets, Topic, pipelined};
 use ottla_net::http::StatusCode;
@@ -80,7 +80,7 @@ pub(super) fn render(place: &PageAddress, Data { application, may_reset, command
     Page::new(&application.name, html! { (heading(application)) (question.render(place)) }).still()
 }
 
-fn topics(place: &PageAddress, names: &[&str]) -> Markup {
+fn topics(place: &PageAddress, names: &[&str]) -> Html {
     html! {
         @for name in names { div { a href=(place.topic(name)) { (visible(name)) } } }
         @if names.is_empty() { i { "no topic" } }

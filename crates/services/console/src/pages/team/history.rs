@@ -10,7 +10,7 @@ use crate::parts::number::{bytes, counted, dated};
 use crate::parts::table::{self, Column};
 use crate::parts::text::{plain, visible};
 use crate::visit::{Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{Authorized, Operation};
 use ottla_host::WallClock;
 use ottla_search::display::Body;
@@ -100,7 +100,7 @@ fn render(place: &PageAddress, history: &Listed<History>) -> Page {
     tabs::page(place, "History", None, &body)
 }
 
-fn section(place: &PageAddress, history: &Listed<History>) -> Markup {
+fn section(place: &PageAddress, history: &Listed<History>) -> Html {
     let history = match history {
         Ok(history) => history,
         Err(why) => return html! { p.empty { (why) } },
@@ -120,7 +120,7 @@ fn section(place: &PageAddress, history: &Listed<History>) -> Markup {
     }
 }
 
-fn row(place: &PageAddress, event: &Value) -> Markup {
+fn row(place: &PageAddress, event: &Value) -> Html {
     let text = |path: &str| event.pointer(path).and_then(Value::as_str).unwrap_or_default();
     let user = text("/actor/user/name");
     let objects = event["resources"].as_array().into_iter().flatten();

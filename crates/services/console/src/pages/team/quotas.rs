@@ -7,7 +7,7 @@ use crate::parts::number;
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{Operation, Quota, QuotaEntity, QuotaFilter};
 use std::collections::BTreeMap;
 
@@ -92,7 +92,7 @@ fn render(place: &PageAddress, quotas: Listed<Vec<(QuotaEntity, Values)>>, may_a
     tabs::page(place, "Quotas", button, &body)
 }
 
-fn row(place: &PageAddress, line: &Line, may_alter: bool) -> Markup {
+fn row(place: &PageAddress, line: &Line, may_alter: bool) -> Html {
     let query: Vec<_> =
         line.entity.iter().map(|(kind, name)| (kind.as_str(), name.as_deref().unwrap_or(DEFAULT))).collect();
     html! { tr {

@@ -7,7 +7,7 @@ use crate::parts::PageAddress;
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::{plain, visible};
 use crate::visit::{Outcome, Page, PageContext, Problem, Resource, Rights};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{Acl, AclFilter, Operation, ResourceKind};
 
 /// What the page shows.
@@ -79,7 +79,7 @@ fn render(place: &PageAddress, data: &Data) -> Page {
     tabs::page(place, "Rights", button, &body)
 }
 
-fn ask(place: &PageAddress, data: &Data) -> Markup {
+fn ask(place: &PageAddress, data: &Data) -> Html {
     let user = place.query.get("user").unwrap_or(rule::who(&data.own_principal));
     html! {
         form.question method="get" action=(place.link("/access")) {
@@ -94,7 +94,7 @@ fn ask(place: &PageAddress, data: &Data) -> Markup {
     }
 }
 
-fn answer(place: &PageAddress, data: &Data, question: &Question) -> Markup {
+fn answer(place: &PageAddress, data: &Data, question: &Question) -> Html {
     if data.acls.is_err() && data.own_rights.is_none() {
         return html! { p.empty { "Without the rules, the brokers answer only about you, and about what you may see." } };
     }
@@ -130,7 +130,7 @@ fn reason_row(
     question: &Question,
     row: &(Operation, Reason),
     is_allowed: bool,
-) -> Markup {
+) -> Html {
     let (operation, reason) = row;
     let deciding = match reason {
         Reason::Rule(acl) if acl.allows == is_allowed => Some(acl),
@@ -167,7 +167,7 @@ fn reason_row(
     } }
 }
 
-fn list(place: &PageAddress, acls: &[Acl], may_alter: bool) -> Markup {
+fn list(place: &PageAddress, acls: &[Acl], may_alter: bool) -> Html {
     if acls.is_empty() {
         return html! { p.empty { "There are no rules yet." } };
     }

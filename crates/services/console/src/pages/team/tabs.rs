@@ -2,7 +2,7 @@
 
 use crate::parts::PageAddress;
 use crate::visit::{Page, PageContext, Problem, Resource};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::RequestError;
 use ottla_client::admin::Operation;
 use ottla_net::http::escape;
@@ -20,7 +20,7 @@ const TABS: [(&str, &str); 5] = [
 pub(super) type Listed<T> = Result<T, &'static str>;
 
 /// Returns a page below the tabs. `button` is the label and the path of what the user may add there.
-pub(super) fn page(place: &PageAddress, tab: &str, button: Option<(&str, &str)>, body: &Markup) -> Page {
+pub(super) fn page(place: &PageAddress, tab: &str, button: Option<(&str, &str)>, body: &Html) -> Page {
     let markup = html! {
         div.title {
             h1 { "Access" }
@@ -37,7 +37,7 @@ pub(super) fn page(place: &PageAddress, tab: &str, button: Option<(&str, &str)>,
 }
 
 /// Returns the page of a form. `back` is the path of the list that it changes.
-pub(super) fn form_page(place: &PageAddress, title: &str, back: &str, body: &Markup) -> Page {
+pub(super) fn form_page(place: &PageAddress, title: &str, back: &str, body: &Html) -> Page {
     let markup = html! {
         h1 { (title) }
         (body)

@@ -8,7 +8,7 @@ use crate::parts::number;
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{NewToken, Token, TokenExpiry, Tokens};
 use ottla_host::WallClock;
 
@@ -61,7 +61,7 @@ fn render(place: &PageAddress, tokens: Listed<Vec<Token>>, own: &str) -> Page {
     tabs::page(place, "Tokens", button, &body)
 }
 
-fn row(place: &PageAddress, token: &Token, own: &str) -> Markup {
+fn row(place: &PageAddress, token: &Token, own: &str) -> Html {
     let may_renew = place.may_change && (token.owner == own || token.renewers.iter().any(|one| one == own));
     let left = |at: i64| number::span_ms(at.saturating_sub(place.now.0).max(0));
     html! { tr {

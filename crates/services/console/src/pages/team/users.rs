@@ -6,7 +6,7 @@ use crate::parts::form::{self, Field, Submit};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::{plain, visible};
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{Operation, User, Users};
 use ottla_wire::ErrorCode;
 use ottla_wire::sasl::scram::{ITERATIONS_MIN, ScramMechanism};
@@ -62,7 +62,7 @@ fn render(place: &PageAddress, users: Listed<Vec<Line>>, may_alter: bool) -> Pag
     tabs::page(place, "Users", button, &body)
 }
 
-fn row(place: &PageAddress, Line(name, mechanisms): &Line, may_alter: bool) -> Markup {
+fn row(place: &PageAddress, Line(name, mechanisms): &Line, may_alter: bool) -> Html {
     html! { tr {
         td.name { (visible(name)) }
         td.wide { (mechanisms.iter().map(|one| one.name()).collect::<Vec<_>>().join(", ")) }

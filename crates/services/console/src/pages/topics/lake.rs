@@ -9,7 +9,7 @@ use crate::parts::number::{Figure, bytes, counted, exact, span_ms};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_balance::tables::{self, TableState};
 use ottla_health::findings::Kind;
 use ottla_health::jobs::JobKind;
@@ -51,7 +51,7 @@ impl Row for TableRow<'_> {
 }
 
 /// Loads and renders the section of a topic that has `ottla.lake.enable`.
-pub(super) async fn section(cx: &PageContext, topic: &str, now_ms: i64) -> Result<Markup, Problem> {
+pub(super) async fn section(cx: &PageContext, topic: &str, now_ms: i64) -> Result<Html, Problem> {
     let state = Box::pin(tables::read(&cx.admin().await?, topic, true, now_ms)).await;
     let unread = |error| TableState {
         state: "unknown",
@@ -89,7 +89,7 @@ pub(super) fn render_all(place: &PageAddress, view: &View) -> Page {
     Page::new("Tables", body)
 }
 
-fn figures(state: &TableState) -> Markup {
+fn figures(state: &TableState) -> Html {
     let text =
         |value: Option<&str>| html! { @if let Some(text) = value { (visible(text)) } @else { (Figure::unknown()) } };
     html! {
@@ -105,7 +105,7 @@ fn figures(state: &TableState) -> Markup {
     }
 }
 
-fn render(state: &TableState, command: &str) -> Markup {
+fn render(state: &TableState, command: &str) -> Html {
     html! {
         h2 #table { "Iceberg table" }
         @if let Some(problem) = &state.problem { p { strong { "Needs attention: " } (visible(problem)) "." } }

@@ -15,7 +15,7 @@ use crate::parts::picture::{Tone, spark};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext, Resource, Rights};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const SORT: &str = "name";
 const COLUMNS: [Column; 11] = [
@@ -94,7 +94,7 @@ impl State {
         topic.partitions.iter().map(|partition| State::of(topic, partition)).max().unwrap_or(State::InSync)
     }
 
-    pub(super) fn render(self) -> Markup {
+    pub(super) fn render(self) -> Html {
         html! {
             @match self {
                 State::InSync => small { "in sync" },
@@ -114,7 +114,7 @@ impl TopicRow<'_> {
         Total::max(groups().map(Total::bound)).partial_if(is_partial)
     }
 
-    fn render(&self, place: &PageAddress) -> Markup {
+    fn render(&self, place: &PageAddress) -> Html {
         let TopicRow(view, topic) = *self;
         let readers: Vec<&str> = view.readers(&topic.name).map(|(group, _)| &*group.name).collect();
         let tone = view.readers(&topic.name).map(|(_, progress)| cells::tone(view, progress.positions)).max();

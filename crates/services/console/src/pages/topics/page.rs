@@ -15,7 +15,7 @@ use crate::parts::picture::{Plot, Scale, plot};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_balance::tiering::METADATA_TOPIC;
 use ottla_net::http::escape;
 use std::sync::Arc;
@@ -97,7 +97,7 @@ async fn load(cx: &PageContext) -> Result<Loaded, Problem> {
     Ok(Loaded { head: TopicHead::of(&view, &topic, head.rights), view, topic })
 }
 
-fn partitions(place: &PageAddress, loaded: &Loaded, points: &[f32], command: &str, lake: &Markup) -> Page {
+fn partitions(place: &PageAddress, loaded: &Loaded, points: &[f32], command: &str, lake: &Html) -> Page {
     let Loaded { head, view, topic } = loaded;
     let rows = topic.partitions.iter().enumerate().map(|(number, it)| PartitionRow(number.to_string(), topic, it));
     let cut = table::cut(place, rows.collect(), "partition");
@@ -117,7 +117,7 @@ fn partitions(place: &PageAddress, loaded: &Loaded, points: &[f32], command: &st
 }
 
 /// Renders where the records of the shown partitions are.
-fn tiers(view: &View, topic: &TopicFacts, rows: &[PartitionRow<'_>]) -> Markup {
+fn tiers(view: &View, topic: &TopicFacts, rows: &[PartitionRow<'_>]) -> Html {
     let remote = Total::sum(topic.partitions.iter().map(|partition| partition.copies.remote_bytes));
     let local = Total::sum(topic.partitions.iter().map(|partition| partition.leader_bytes));
     html! {
@@ -141,7 +141,7 @@ fn groups(place: &PageAddress, Loaded { head, view, topic }: &Loaded) -> Page {
 }
 
 impl PartitionRow<'_> {
-    fn render_tiers(&self, view: &View) -> Markup {
+    fn render_tiers(&self, view: &View) -> Html {
         let PartitionRow(number, _, partition) = self;
         let copies = partition.copies;
         html! {
@@ -161,7 +161,7 @@ impl PartitionRow<'_> {
         }
     }
 
-    fn render(&self, place: &PageAddress) -> Markup {
+    fn render(&self, place: &PageAddress) -> Html {
         let PartitionRow(number, topic, partition) = self;
         let log = partition.log;
         html! {
@@ -202,7 +202,7 @@ impl Row for PartitionRow<'_> {
 }
 
 impl ReaderRow<'_> {
-    fn render(&self, place: &PageAddress, view: &View) -> Markup {
+    fn render(&self, place: &PageAddress, view: &View) -> Html {
         let ReaderRow(group, progress) = *self;
         let tone = cells::tone(view, progress.positions);
         // A partition whose lag is unknown, or that has no offset, may be the slowest one.

@@ -10,7 +10,7 @@ use crate::parts::number::{bytes, counted};
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_balance::{Error, FactorPlan, FactorStep, Remote};
 use ottla_client::admin::{Operation, Reassignments, Replicas};
 use std::num::NonZeroU16;
@@ -101,7 +101,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     data.head.page(place, body).still()
 }
 
-fn refusals(plan: &FactorPlan) -> Markup {
+fn refusals(plan: &FactorPlan) -> Html {
     html! {
         section.action role="alert" {
             p.bad { "The replication factor cannot change in " (counted(plan.refusals.len(), "partition")) "." }
@@ -112,7 +112,7 @@ fn refusals(plan: &FactorPlan) -> Markup {
     }
 }
 
-fn preview(place: &PageAddress, data: &Data, Preview { factor, plan, command }: &Preview) -> Markup {
+fn preview(place: &PageAddress, data: &Data, Preview { factor, plan, command }: &Preview) -> Html {
     let size = |copied: u64| bytes(i64::try_from(copied).unwrap_or(i64::MAX));
     let copied = plan.steps.iter().map(|step| step.copied_bytes).fold(0, u64::saturating_add);
     let columns = [

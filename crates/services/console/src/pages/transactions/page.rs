@@ -8,7 +8,7 @@ use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::parts::{PageAddress, segment};
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::{
     Brokers, Configs, HangingTransaction, HangingTransactions, LogOffsets, Operation, ProducerState, Producers, Topics,
     Transaction, TransactionDescription, Transactions,
@@ -172,7 +172,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     Page::new("Transactions", body).still()
 }
 
-fn open_table(place: &PageAddress, data: &Data) -> Markup {
+fn open_table(place: &PageAddress, data: &Data) -> Html {
     let cut = table::cut(place, data.open.iter().collect(), SORT);
     let columns = [
         Column::text("Transactional id").sorted("name"),
@@ -203,7 +203,7 @@ fn age_ms(place: &PageAddress, found: &TransactionDescription) -> Option<i64> {
     found.started_ms.map(|start| place.now.0.saturating_sub(start).max(0))
 }
 
-fn partitions(place: &PageAddress, found: &TransactionDescription, shown: usize) -> Markup {
+fn partitions(place: &PageAddress, found: &TransactionDescription, shown: usize) -> Html {
     html! {
         @for (at, partition) in found.partitions.iter().take(shown).enumerate() {
             @if at > 0 { ", " }
@@ -213,7 +213,7 @@ fn partitions(place: &PageAddress, found: &TransactionDescription, shown: usize)
     }
 }
 
-fn hanging_table(place: &PageAddress, data: &Data) -> Markup {
+fn hanging_table(place: &PageAddress, data: &Data) -> Html {
     let columns = [
         Column::text("Partition"),
         Column::number("Last record"),

@@ -58,7 +58,7 @@ fn no_pin_is_advised_for_writers_in_all_zones_or_in_unknown_ones() {
 #[test]
 fn unknown_bytes_have_their_own_column_and_name_an_address() {
     let flows = flows(&["unknown consume wide lost - 7"]);
-    let page = traffic(&PageAddress::sample("/~zones"), &view_of(facts(CLUSTER)), &flows).0;
+    let page = traffic(&PageAddress::sample("/~zones"), &view_of(facts(CLUSTER)), &flows).into_string();
     assert!(page.contains("such as lost at 10.0.9.1"), "{page}");
     let row = page.split("Consumers").nth(1).unwrap().split("</tr>").next().unwrap();
     assert_eq!(row.split("<td").skip(1).map(|cell| cell.contains('7')).collect::<Vec<_>>(), [false, true, false]);
@@ -67,7 +67,7 @@ fn unknown_bytes_have_their_own_column_and_name_an_address() {
 #[test]
 fn rack_of_clients_that_no_broker_has_is_named_once() {
     let flows = flows(&["cross consume wide x B 7", "cross produce wide x B 7", "cross consume wide y b 7"]);
-    let page = traffic(&PageAddress::sample("/~zones"), &view_of(facts(CLUSTER)), &flows).0;
+    let page = traffic(&PageAddress::sample("/~zones"), &view_of(facts(CLUSTER)), &flows).into_string();
     assert_eq!(page.matches("No broker has the rack").count(), 1, "{page}");
     assert!(page.contains("the rack <code>B</code> of x at 10.0.9.1"), "{page}");
 }

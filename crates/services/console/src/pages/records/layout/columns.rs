@@ -2,7 +2,7 @@
 
 use crate::parts::PageAddress;
 use crate::parts::text::{plain, visible};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_search::display::{Body, Hit};
 use ottla_search::sheet::Columns;
 
@@ -51,7 +51,7 @@ impl<'a> FieldColumns<'a> {
         self.0.iter().map(|column| column.width.to_string()).collect()
     }
 
-    pub(crate) fn heads(&self) -> Markup {
+    pub(crate) fn heads(&self) -> Html {
         html! {
             @if self.0.is_empty() { span.value { "Value" } } @else {
                 span.columns { @for FieldColumn { name, width } in &self.0 { span class={ "w" (width) } title=(plain(name)) { (visible(name)) } } }
@@ -60,7 +60,7 @@ impl<'a> FieldColumns<'a> {
     }
 
     /// Renders a value by `line`. One that has none of the fields stays whole, so that an odd record does not look empty.
-    pub(crate) fn cells(&self, value: &Body, line: impl Fn(&Body) -> Markup) -> Markup {
+    pub(crate) fn cells(&self, value: &Body, line: impl Fn(&Body) -> Html) -> Html {
         let fields = if self.0.is_empty() { Vec::new() } else { value.fields() };
         let find = |name: &str| fields.iter().find(|field| field.name == name);
         html! {
@@ -79,7 +79,7 @@ pub(crate) fn chosen(place: &PageAddress) -> impl Iterator<Item = &str> {
 }
 
 /// Renders a link for each field of the hits, which adds its column or takes it away.
-pub(crate) fn chooser(place: &PageAddress, hits: &[Hit]) -> Markup {
+pub(crate) fn chooser(place: &PageAddress, hits: &[Hit]) -> Html {
     let mut found = Columns::default();
     hits.iter().for_each(|hit| found.add(&hit.value.body.fields(), OFFERED_MAX));
     let fits = |name: &&str| (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.contains(',');
@@ -112,7 +112,7 @@ mod tests {
     fn value_fills_the_columns_that_it_has_and_stays_whole_without_any() {
         let place = PageAddress::sample("/?columns=a.b,c&widths=31");
         let cells = |json: &str| {
-            FieldColumns::of(&place, &[]).cells(&Body::Json(json.into()), |body| html! { (body.line()) }).0
+            FieldColumns::of(&place, &[]).cells(&Body::Json(json.into()), |body| html! { (body.line()) }).into_string()
         };
         assert!(
             cells(r#"{"a":{"b":"<"}}"#).contains(r#""w3" title="a.b">&lt;</span><span class="w1" title="c"></span>"#)

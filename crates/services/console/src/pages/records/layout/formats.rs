@@ -1,6 +1,6 @@
 //! The format of each record in a list, and which records differ from their neighbours.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_search::display::{Body, Hit, Shown};
 use std::collections::BTreeMap;
 
@@ -30,7 +30,7 @@ impl<'a> Usual<'a> {
     }
 
     /// Renders the format of a record's value. A sign marks a record that differs.
-    pub(crate) fn cell(&self, hit: &Hit) -> Markup {
+    pub(crate) fn cell(&self, hit: &Hit) -> Html {
         let name = if hit.value.body == Body::Null { "" } else { family(&hit.value) };
         let odd_key = self.keys_have_schema.filter(|usual| hit.key.body != Body::Null && hit.key.has_schema != *usual);
         html! {

@@ -8,7 +8,7 @@ use crate::parts::PageAddress;
 use crate::parts::form::{Field, Submit, post};
 use crate::parts::text::{lines, plain, visible};
 use crate::visit::{Outcome, Page, PageContext, Problem};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::Operation;
 use ottla_client::data::Part;
 use ottla_net::http::{Query as Fields, StatusCode};
@@ -143,7 +143,7 @@ pub(crate) fn render(place: &PageAddress, head: &TopicHead, data: &Data) -> Page
 }
 
 /// Renders the field of the key or the value, with the choice of its format.
-fn part<'a>(place: &PageAddress, part: Part, schema: &'a Schema, sent: &dyn Fn(&str) -> Option<&'a str>) -> Markup {
+fn part<'a>(place: &PageAddress, part: Part, schema: &'a Schema, sent: &dyn Fn(&str) -> Option<&'a str>) -> Html {
     let name = part.to_string();
     let format_name = format!("{part}_format");
     let (first, sample) = match schema {
@@ -177,7 +177,7 @@ fn part<'a>(place: &PageAddress, part: Part, schema: &'a Schema, sent: &dyn Fn(&
     }
 }
 
-fn other_subjects(place: &PageAddress, address: &str, data: &Data) -> Markup {
+fn other_subjects(place: &PageAddress, address: &str, data: &Data) -> Html {
     let field = |part: Part, label| {
         let name = subject::parameter(part);
         Field::new(name, label).value(place.parameter(name)).placeholder("named after the topic").text()

@@ -9,7 +9,7 @@ use crate::parts::PageAddress;
 use crate::parts::form::{Field, Submit, post};
 use crate::visit::{Answer, Outcome, PageContext, Problem, Resource};
 use form::{NO_RULES, NULL, SCHEMA};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_client::admin::Operation;
 use ottla_client::data::Part;
 use ottla_client::{NewRecord, Topic};
@@ -29,7 +29,7 @@ struct Encoded {
 }
 
 /// Renders the form for a cluster without topics.
-pub(crate) fn first_record(place: &PageAddress) -> Markup {
+pub(crate) fn first_record(place: &PageAddress) -> Html {
     let fields = html! {
         (Field::new("topic", "Topic").value("hello").hint("It is created if it does not exist.").required().text())
         (Field::new("value", "First record").placeholder("Any text, or JSON").required().text())
