@@ -24,7 +24,7 @@ impl System {
     pub(super) fn find(dir: PathBuf) -> Result<System, String> {
         let mut missing = SHIPPED.to_vec();
         missing.retain(|package| !dir.join(copyright(package)).exists());
-        missing.extend(Some("base-files").filter(|_| !dir.join(LICENCES).exists()));
+        missing.extend((!dir.join(LICENCES).exists()).then_some("base-files"));
         if missing.is_empty() {
             return Ok(System { dir });
         }

@@ -46,7 +46,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("log", "host wire messages"),
     ("metadata", "java host wire messages"),
     ("raft", "host wire messages log metadata"),
-    ("replica", "host wire messages log metadata"),
+    ("replica", "host wire messages log"),
     ("coordinator", "java host wire messages metadata"),
     ("share", "host wire metadata"),
     ("objects", "host net auth"),

@@ -31,7 +31,7 @@ enum Encoding {
 /// Its encoding is unknown.
 pub fn decode(bytes: &[u8]) -> Result<String, TextError> {
     let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units = rest.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
+        let units = rest.as_chunks::<2>().0.iter().map(|pair| unit([pair[0], pair[1]]));
         let text: Result<String, _> = char::decode_utf16(units).collect();
         text.ok().filter(|_| rest.len().is_multiple_of(2)).ok_or(TextError::Utf16)
     };

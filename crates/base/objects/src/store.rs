@@ -128,7 +128,6 @@ impl fmt::Display for Key {
 }
 
 /// Returns the parts of an object that is in memory.
-#[must_use]
 pub fn whole(bytes: Bytes) -> Parts<'static> {
     Box::pin(stream::iter([Ok(bytes)]))
 }

@@ -206,7 +206,7 @@ impl Cluster {
             let reply = self.exchange(&connection, &request, None, self.deadline()).await?;
             self.take(&reply, false)?;
         }
-        let request = request(Some(&question.names).filter(|_| !question.all), false);
+        let request = request((!question.all).then_some(&question.names), false);
         let reply = self.exchange(&connection, &request, None, self.deadline()).await?;
         self.take(&reply, question.all)
     }

@@ -562,7 +562,7 @@ async fn batch_that_inflates_beyond_64_mib_is_read_in_portions() {
         assert!(records.memory().unwrap().len() < 10 << 20);
         firsts.extend(records.map(|record| record.value.unwrap()[0]));
     }
-    assert_eq!(firsts, (0..70).chain([b'7']).collect::<Vec<u8>>());
+    assert_eq!(firsts, (0..70).chain(*b"7").collect::<Vec<u8>>());
 }
 
 #[tokio::test]

@@ -23,7 +23,6 @@ const LAST_TASKS: Duration = Duration::from_millis(500);
 impl Worker {
     /// Runs as the whole program, with the arguments `WORKER.properties [CONNECTOR…]`, and logs to standard error. The worker
     /// is standalone if connectors are given or its file has no `group.id`.
-    #[must_use]
     pub fn main(self) -> ExitCode {
         let arguments: Vec<PathBuf> = std::env::args_os().skip(1).map(PathBuf::from).collect();
         let Some((file, connectors)) = arguments.split_first().filter(|(file, _)| *file != Path::new("--help")) else {

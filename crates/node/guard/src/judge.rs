@@ -196,7 +196,7 @@ impl Judge {
             .filter(|_| !self.was_owner)
             .map(|proof| (proof.clone(), token.rank.number))
             .collect();
-        let stored = Some(token).filter(|_| !self.notes.has_taken_over());
+        let stored = (!self.notes.has_taken_over()).then_some(token);
         self.notes.merge(&Notes { places, stored, ..Notes::default() });
         self.was_owner = true;
     }

@@ -384,7 +384,7 @@ impl Follower {
     /// Other partitions have no gaps, and their empty responses come from slow remote storage.
     pub fn silent_at(&mut self, log: &Log) -> Option<Offset> {
         let is_behind = self.awaits_proof() || self.source.is_some_and(|source| source.watermark > log.end);
-        let at = Some(self.position(log)).filter(|_| is_behind && self.rules.tombstone_time.is_some());
+        let at = (is_behind && self.rules.tombstone_time.is_some()).then_some(self.position(log));
         let looks = if at == self.silence.at { self.silence.looks % SILENT_LOOKS + 1 } else { 1 };
         self.silence = Silence { at, looks };
         at.filter(|_| looks == SILENT_LOOKS)

@@ -120,7 +120,8 @@ impl Service {
     }
 
     fn metrics(&self) -> Response {
-        let leads = Some(self.election.leads()).filter(|_| *self.election.leader.borrow() != Leader::Unknown);
+        let is_known = *self.election.leader.borrow() != Leader::Unknown;
+        let leads = is_known.then(|| self.election.leads());
         let text = self.meters.text(&self.log.state.store.read(), leads, self.host.clock.monotonic());
         response(StatusCode::OK, metric::CONTENT_TYPE, text)
     }

@@ -216,7 +216,7 @@ fn group(line: &Line<'_>) -> GroupFacts {
         kind: GroupKind::of(line.text("kind").unwrap_or_default()),
         protocol: line.text("protocol").unwrap_or("consumer").to_owned(),
         state: line.text("state").unwrap_or(if members == 0 { "empty" } else { "stable" }).to_owned(),
-        members: Some(members).filter(|_| line.text("state") != Some(UNKNOWN)),
+        members: (line.text("state") != Some(UNKNOWN)).then_some(members),
         idle_members: line.number("idle").unwrap_or(0) as usize,
         is_unknown: line.text("state") == Some(UNKNOWN),
         positions: Vec::new(),

@@ -239,7 +239,7 @@ impl TestDriver {
         let rows = |store: &Rc<Store>| {
             let rows = store.all_versions().into_iter().map(|(key, Row { value, timestamp })| {
                 let (key, window) = store.split(&key);
-                let timestamp = Some(timestamp).filter(|_| !matches!(store.spec.kind, StoreKind::Sessions(_)));
+                let timestamp = (!matches!(store.spec.kind, StoreKind::Sessions(_))).then_some(timestamp);
                 StoredRow { key: key.to_vec(), window, value, timestamp }
             });
             rows.collect::<Vec<_>>()

@@ -216,7 +216,7 @@ pub(crate) fn window_rows(store: &Store, key: &[u8], from: i64, to: i64) -> Vec<
 pub(crate) fn first_window_row(store: &Store, key: &[u8], from: i64, to: i64) -> Option<Row> {
     let (last, mut first) = (with_number(key, to, u32::MAX), None);
     store.visit_from(&with_start(key, from), |window, row| {
-        first = Some(row).filter(|_| window <= last && is_window_of(&window, key));
+        first = (window <= last && is_window_of(&window, key)).then_some(row);
         first.is_none() && window <= last
     });
     first

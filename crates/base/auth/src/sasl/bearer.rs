@@ -25,7 +25,7 @@ impl Message {
             if name == "auth" {
                 let (scheme, credentials) = value.split_once(' ')?;
                 let credentials = credentials.trim_start_matches(' ');
-                token = Some(credentials).filter(|_| scheme.eq_ignore_ascii_case("bearer"));
+                token = scheme.eq_ignore_ascii_case("bearer").then_some(credentials);
             }
         }
         let token = token.filter(|token| is_token(token))?;

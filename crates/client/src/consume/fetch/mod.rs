@@ -275,8 +275,8 @@ fn take_partition(
     let now = shared.cluster.now();
     let code = ErrorCode::from_code(data.error_code);
     let diverging = &data.diverging_epoch;
-    let end = Some(Position { offset: diverging.end_offset, leader_epoch: Some(diverging.epoch) })
-        .filter(|_| diverging.epoch >= 0 && diverging.end_offset >= 0);
+    let end = (diverging.epoch >= 0 && diverging.end_offset >= 0)
+        .then_some(Position { offset: diverging.end_offset, leader_epoch: Some(diverging.epoch) });
     match code {
         ErrorCode::NONE if end.is_none() => {}
         ErrorCode::NONE | ErrorCode::OFFSET_OUT_OF_RANGE => {

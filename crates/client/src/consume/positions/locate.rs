@@ -290,7 +290,7 @@ async fn ask_epochs(shared: Arc<Shared>, leader: BrokerId, asked: Asked<Position
             for topic in &topics {
                 for one in &topic.partitions {
                     let end = Position { offset: one.end_offset, leader_epoch: Some(one.leader_epoch) };
-                    let end = Some(end).filter(|_| one.end_offset >= 0 && one.leader_epoch >= 0);
+                    let end = (one.end_offset >= 0 && one.leader_epoch >= 0).then_some(end);
                     let place = TopicPartition::new(&*topic.topic, one.partition);
                     found.insert(place, (ErrorCode::from_code(one.error_code), end));
                 }

@@ -148,7 +148,7 @@ impl Writer {
 
     fn id(&mut self, id: ObjectId) {
         let mut hex = [0; 24];
-        for (pair, byte) in hex.chunks_exact_mut(2).zip(id.bytes()) {
+        for (pair, byte) in hex.as_chunks_mut::<2>().0.iter_mut().zip(id.bytes()) {
             pair.copy_from_slice(&[byte >> 4, byte & 15].map(|digit| b"0123456789abcdef"[usize::from(digit)]));
         }
         self.tagged("$oid", str::from_utf8(&hex).expect("the digits are ASCII"));

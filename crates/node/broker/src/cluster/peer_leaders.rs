@@ -72,7 +72,7 @@ impl LeaderProbe {
     pub(super) async fn run(self) {
         // The unfenced brokers that each peer had when its leaders were last read.
         let mut listed = BTreeMap::new();
-        for round in 0.. {
+        for round in 0..usize::MAX {
             let began = self.host.clock.monotonic();
             if self.control.membership.controller_silence(began) >= ROUND_INTERVAL {
                 self.query_all(round, &mut listed).await;

@@ -147,7 +147,7 @@ impl Coordinators {
             let Some(topic) = image.topic(name) else { continue };
             let sample = samples.entry(name.clone()).or_default();
             sample.was_left = left.is_some_and(|left| left.contains(name));
-            for (index, _) in topic.partitions.iter() {
+            for index in topic.partitions.keys() {
                 if room > 0 && !sample.partitions.contains_key(&index.0) {
                     sample.partitions.insert(index.0, PartitionSample::default());
                     room -= 1;

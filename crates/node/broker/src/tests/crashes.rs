@@ -82,7 +82,7 @@ async fn live(node: Node, answered: Arc<Mutex<Answered>>, round: usize) {
             assert!(broker.server.cx.partitions.topic(name).is_some(), "{name} is not open");
         }
     }
-    for number in 0.. {
+    for number in 0..i32::MAX {
         let name = format!("t-{round}-{number}");
         let topic = NewTopic { name: name.clone(), partitions: 2, replication_factor: 1, ..NewTopic::default() };
         let command = Command::CreateTopics { topics: vec![topic], validate_only: false };

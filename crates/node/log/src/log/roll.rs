@@ -99,8 +99,8 @@ impl Log {
             }
         }
         let mut segments = Vec::clone(&self.view.segments());
-        if segments.last().is_some_and(|last| last.size() == 0) {
-            self.remove_empty(&segments.pop().expect("it was just there"))?;
+        if let Some(empty) = segments.pop_if(|last| last.size() == 0) {
+            self.remove_empty(&empty)?;
         }
         segments.push(Arc::clone(&segment));
         self.view.set_segments(segments);

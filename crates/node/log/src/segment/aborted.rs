@@ -66,7 +66,7 @@ fn digest(former: u64, bytes: &[u8]) -> u64 {
 
 /// Returns the entries in the bytes of a file.
 pub(crate) fn parse(bytes: &[u8]) -> Vec<AbortedTransaction> {
-    bytes.chunks_exact(SIZE).map(AbortedTransaction::from_bytes).collect()
+    bytes.as_chunks::<SIZE>().0.iter().map(AbortedTransaction::from_bytes).collect()
 }
 
 /// Returns the bytes of a file.
@@ -87,13 +87,13 @@ impl AbortedTransaction {
     fn to_bytes(self) -> [u8; SIZE] {
         let mut bytes = [0; SIZE];
         let fields = [self.producer_id.0, self.first_offset.0, self.last_offset.0, self.last_stable_offset.0];
-        for (field, chunk) in fields.iter().zip(bytes[2..].chunks_exact_mut(8)) {
-            chunk.copy_from_slice(&field.to_be_bytes());
+        for (field, chunk) in fields.iter().zip(bytes[2..].as_chunks_mut().0) {
+            *chunk = field.to_be_bytes();
         }
         bytes
     }
 
-    fn from_bytes(bytes: &[u8]) -> AbortedTransaction {
+    fn from_bytes(bytes: &[u8; SIZE]) -> AbortedTransaction {
         let field = |at: usize| {
             let bytes = bytes[2 + 8 * at..].first_chunk::<8>();
             i64::from_be_bytes(*bytes.expect("an entry is read from as many bytes as it has"))

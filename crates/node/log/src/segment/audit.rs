@@ -4,7 +4,7 @@
 //! batches by one entry, which has the position of the first one and the last offset of the last one.
 
 use super::Segment;
-use super::entry::{Entry, OffsetEntry, TimeEntry, to_bytes};
+use super::entry::{Entry, OffsetEntry, TimeEntry, read_entries, to_bytes};
 use crate::dir::names::FileKind;
 use crate::home::Home;
 use ottla_wire::batch::{NO_TIMESTAMP, StoredHeader};
@@ -99,8 +99,8 @@ impl IndexAudit {
             base: segment.base(),
             interval_bytes,
             built: IndexBuilder::new(),
-            offsets: stored.offsets.chunks_exact(OffsetEntry::SIZE).map(OffsetEntry::read).collect(),
-            times: stored.times.chunks_exact(TimeEntry::SIZE).map(TimeEntry::read).collect(),
+            offsets: read_entries(&stored.offsets).collect(),
+            times: read_entries(&stored.times).collect(),
             has_position: false,
             last_timestamp: NO_TIMESTAMP,
             is_whole: stored.offsets.len().is_multiple_of(OffsetEntry::SIZE)

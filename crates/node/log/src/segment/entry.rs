@@ -19,6 +19,11 @@ pub(crate) trait Entry: Copy {
     fn write(&self, out: &mut Vec<u8>);
 }
 
+/// Reads the whole entries of `bytes`.
+pub(super) fn read_entries<E: Entry>(bytes: &[u8]) -> impl Iterator<Item = E> {
+    bytes.chunks_exact(E::SIZE).map(E::read)
+}
+
 /// Entry of the offset index: the batch whose last offset is `base + relative` begins at `position`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct OffsetEntry {
@@ -92,13 +97,13 @@ pub(crate) fn last_where<E: Entry>(
     let mut block = [0; BLOCK + 24];
     let bytes = &mut block[..(high - first) as usize * E::SIZE];
     read_exact_at(file, bytes, u64::from(first) * E::SIZE as u64)?;
-    let entries = bytes.chunks_exact(E::SIZE).map(E::read).zip(first..);
+    let entries = read_entries::<E>(bytes).zip(first..);
     Ok(entries.take_while(|(entry, _)| before(entry)).last().map(|(entry, at)| (at, entry)))
 }
 
 /// Returns whether an offset index is intact: offsets and positions increase from entry to entry.
 pub(crate) fn offsets_rise(bytes: &[u8]) -> bool {
-    let entries = || bytes.chunks_exact(OffsetEntry::SIZE).map(OffsetEntry::read);
+    let entries = || read_entries::<OffsetEntry>(bytes);
     let mut pairs = entries().zip(entries().skip(1));
     bytes.len().is_multiple_of(OffsetEntry::SIZE)
         && pairs.all(|(one, next)| one.relative < next.relative && one.position < next.position)
@@ -107,7 +112,7 @@ pub(crate) fn offsets_rise(bytes: &[u8]) -> bool {
 /// Returns whether a time index is intact: timestamps do not decrease, and offsets increase. So only the first entry
 /// can consist of zeros.
 pub(crate) fn times_rise(bytes: &[u8]) -> bool {
-    let entries = || bytes.chunks_exact(TimeEntry::SIZE).map(TimeEntry::read);
+    let entries = || read_entries::<TimeEntry>(bytes);
     let mut pairs = entries().zip(entries().skip(1));
     bytes.len().is_multiple_of(TimeEntry::SIZE)
         && pairs.all(|(one, next)| one.timestamp <= next.timestamp && one.relative < next.relative)

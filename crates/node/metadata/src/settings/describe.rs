@@ -199,7 +199,7 @@ impl Layers<'_> {
         let synonyms: Vec<Synonym> = own
             .map(|(text, source)| Synonym {
                 name: name.to_owned().into(),
-                value: Some(text.clone()).filter(|_| !sensitive),
+                value: (!sensitive).then(|| text.clone()),
                 source,
             })
             .collect();
@@ -237,17 +237,13 @@ impl Layers<'_> {
         for (layer, source) in self.ranked() {
             for &name in &names {
                 if let Some(text) = layer.and_then(|layer| layer.get(name)) {
-                    all.push(Synonym { name: name.into(), value: Some(text.clone()).filter(|_| !sensitive), source });
+                    all.push(Synonym { name: name.into(), value: (!sensitive).then(|| text.clone()), source });
                 }
             }
         }
         for &name in &names {
             if let Some(text) = broker::find(name).and_then(own_default) {
-                all.push(Synonym {
-                    name: name.into(),
-                    value: Some(text).filter(|_| !sensitive),
-                    source: Source::Default,
-                });
+                all.push(Synonym { name: name.into(), value: (!sensitive).then_some(text), source: Source::Default });
             }
         }
         all.into_iter().skip_while(|synonym| synonym.name != name).collect()

@@ -112,7 +112,7 @@ impl Survey {
     /// Takes over the replicas. The responses of a broker's former process are forgotten.
     pub(super) fn follow(&mut self, image: &Image, partition: &Partition) {
         let replica = |id: &BrokerId| {
-            let broker_epoch = Some(image.broker(*id)?.epoch).filter(|_| can_lead(image, partition, *id));
+            let broker_epoch = can_lead(image, partition, *id).then_some(image.broker(*id)?.epoch);
             let known = self.replica(*id).filter(|known| known.broker_epoch == broker_epoch).copied();
             let search = Search::up_to(self.leader_epoch);
             Some(known.unwrap_or(Replica { id: *id, broker_epoch, search, contains: None }))

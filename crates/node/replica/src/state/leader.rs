@@ -119,7 +119,7 @@ impl Leader {
         };
         leader.adopt(assignment, true);
         for (id, progress) in &mut leader.followers {
-            *progress = Progress::unknown(Some(now).filter(|_| assignment.isr.contains(id)));
+            *progress = Progress::unknown(assignment.isr.contains(id).then_some(now));
         }
         leader
     }

@@ -112,8 +112,9 @@ impl Spans {
             return Err("the indexes are shorter than the manifest states".into());
         };
         let stored = tail.slice(start..end);
-        let checksum = tail[last..].strip_prefix(TRAILER_MARK).and_then(|sums| sums.chunks_exact(4).nth(kind as usize));
-        if checksum.is_some_and(|checksum| checksum != crc(&stored).to_be_bytes()) {
+        let checksum =
+            tail[last..].strip_prefix(TRAILER_MARK).and_then(|sums| sums.as_chunks::<4>().0.get(kind as usize));
+        if checksum.is_some_and(|checksum| *checksum != crc(&stored).to_be_bytes()) {
             return Err("an index does not match its CRC".into());
         }
         match key {

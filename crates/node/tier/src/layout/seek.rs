@@ -40,14 +40,14 @@ impl SeekIndex {
     #[must_use]
     pub fn read(offset_index: &[u8], time_index: &[u8]) -> SeekIndex {
         let mut index = SeekIndex::default();
-        for bytes in offset_index.chunks_exact(8) {
+        for bytes in offset_index.as_chunks::<8>().0 {
             let entry = OffsetEntry { relative: number(&bytes[..4]) as u32, position: number(&bytes[4..]) as u32 };
             let last = index.offsets.last().copied().unwrap_or_default();
             if entry.relative > last.relative && entry.position >= last.position.saturating_add(STRIDE) {
                 index.offsets.push(entry);
             }
         }
-        for bytes in time_index.chunks_exact(12).step_by(time_index.len() / 12 / TIMES_MAX + 1) {
+        for bytes in time_index.as_chunks::<12>().0.iter().step_by(time_index.len() / 12 / TIMES_MAX + 1) {
             let entry = TimeEntry { timestamp: number(&bytes[..8]), relative: number(&bytes[8..]) as u32 };
             if index.times.last().is_none_or(|last| entry.timestamp > last.timestamp && entry.relative > last.relative)
             {

@@ -201,7 +201,7 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
         topics: facts.topics.iter().filter(|topic| has(&names.topics, &topic.name)).cloned().collect(),
         groups: facts.groups.iter().filter(|group| has(&names.groups, &group.name)).map(group).collect(),
         without_login: facts.without_login.iter().copied().filter(|_| names.describes_cluster).collect(),
-        connect: Some(&facts.connect).filter(|_| names.sees_connectors).cloned().unwrap_or_default(),
+        connect: if names.sees_connectors { facts.connect.clone() } else { Default::default() },
         queries: facts.queries.clone().filter(|_| names.sees_connectors),
         state_topics: facts.state_topics.clone(),
         mirrors: Vec::new(),

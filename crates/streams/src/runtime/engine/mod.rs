@@ -247,7 +247,7 @@ impl Engine {
         cx.dead_letters = self.common.dead_letters.clone();
         cx.wall_clock.set(self.wall_clock);
         let shared: Vec<Rc<Store>> = self.globals.iter().flat_map(|task| task.stores.clone()).collect();
-        let memory = Some(&self.memory).filter(|_| self.common.cache_bytes_max > 0 && !plan.is_global(group));
+        let memory = (self.common.cache_bytes_max > 0 && !plan.is_global(group)).then_some(&self.memory);
         let application = &self.common.application;
         Task::build(&Parts { plan, processors: group, application, memory, bases, shared: &shared }, Rc::new(cx))
     }

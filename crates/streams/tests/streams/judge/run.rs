@@ -69,7 +69,7 @@ impl Run {
     fn outputs(&mut self) {
         let mut sent = self.driver.sent();
         // Kafka Streams writes changes that are held back in the order of a hash set, and without a time.
-        let key = |record: &RawRecord| Some(line(record)).filter(|_| record.timestamp == -1);
+        let key = |record: &RawRecord| (record.timestamp == -1).then_some(line(record));
         sent.sort_by(|one, other| one.topic.cmp(&other.topic).then_with(|| key(one).cmp(&key(other))));
         self.lines.extend(sent.iter().map(line));
         let dropped = self.driver.dropped();

@@ -22,7 +22,7 @@ fn visible(codec: Codec, data: &[u8]) -> (Vec<u8>, Result<usize, CodecError>) {
 fn damaged_data_reads_the_same_whatever_was_decompressed_before() {
     let _turn = TURN.lock();
     for codec in CODECS {
-        let earlier = [b'A', b'B'].map(|byte| packed(codec, &[byte; 2_000]));
+        let earlier = b"AB".map(|byte| packed(codec, &[byte; 2_000]));
         let whole = packed(codec, b"one two three, one two three, three two one, one one one one one one one one.");
         for at in 0..whole.len() {
             for byte in [0, 1, whole[at] ^ 1, whole[at] ^ 0x10, whole[at].wrapping_add(40), 0xff] {

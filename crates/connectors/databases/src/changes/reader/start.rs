@@ -41,7 +41,7 @@ pub(super) async fn open<D: Database>(database: &D, common: &Common, stored: &mu
         stored.extend((!has_position).then(|| (UNSTREAMED.to_owned(), true.into())));
         return Ok(opened);
     }
-    let mut start = database.stream(Some(&*stored).filter(|_| has_position)).await?;
+    let mut start = database.stream(has_position.then_some(&*stored)).await?;
     // The rows that were copied without a stream may have changed since.
     let is_copying = opened.first.is_some() || opened.copier.progress().is_initial();
     let mut has_gap = !has_position && !stored.is_empty() && is_copying;

@@ -12,6 +12,7 @@ type Bytes = &'static [RangeInclusive<u8>];
 const LEAD: RangeInclusive<u8> = 0x81..=0xFE;
 const DIGIT: RangeInclusive<u8> = 0x30..=0x39;
 /// The starts and the ends of the sequences of one to four bytes that can be characters.
+#[expect(clippy::single_range_in_vec_init, reason = "each range stands for one byte of a sequence")]
 const SEQUENCES: [(Bytes, Bytes); 4] = [
     (&[], &[0..=0xFF]),
     (&[LEAD], &[0x40..=0xFE]),

@@ -224,7 +224,7 @@ fn tier_border(cx: &RequestContext, partition: &Partition, mark: Mark) -> Result
     Ok(match reader.copied_end(partition)? {
         end if mark == Mark::LatestTiered => end.map(|end| end.plus(-1)),
         Some(end) => Some(end.max(view.start())),
-        None => Some(view.start()).filter(|_| !view.has_remote_records()),
+        None => (!view.has_remote_records()).then_some(view.start()),
     })
 }
 

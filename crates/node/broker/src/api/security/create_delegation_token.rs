@@ -19,7 +19,7 @@ pub(crate) async fn handle<'a>(
 ) -> CreateDelegationTokenResponse<'a> {
     let requester = call.peer.identity.principal.clone();
     let owner = owner(&call.request).unwrap_or_else(|| requester.clone());
-    let told = Some(&requester).filter(|_| call.version.can(REQUESTERS));
+    let told = call.version.can(REQUESTERS).then_some(&requester);
     let response = CreateDelegationTokenResponse {
         principal_type: owner.kind().to_owned().into(),
         principal_name: owner.name().to_owned().into(),

@@ -73,7 +73,7 @@ fn votes_survive_the_wire() {
         assert_eq!(request.cluster_id.as_deref(), Some("a cluster"));
         // Version 0 has neither directory ids nor the target voter.
         let known = |key: ReplicaKey| if version.0 >= 1 { key } else { ReplicaKey { directory: None, ..key } };
-        let voter = Some(key(2)).filter(|_| version.0 >= 1);
+        let voter = (version.0 >= 1).then_some(key(2));
         let expected =
             Request::Vote { candidate: known(key(1)), epoch: LeaderEpoch(7), voter, last: place(6, 40), pre_vote };
         assert_eq!(vote::asked(&request), Ok(expected));
@@ -100,7 +100,7 @@ fn begun_and_ended_epochs_survive_the_wire() {
         let begin = begin_quorum_epoch::ask(&edge, (leader, epoch), Some(key(1)), &endpoints);
         let request = sent!(BeginQuorumEpochRequest, begin, version, frame);
         let known = if has_keys { endpoints.to_vec() } else { Vec::new() };
-        let voter = Some(key(1)).filter(|_| has_keys);
+        let voter = has_keys.then_some(key(1));
         let expected = Request::BeginEpoch { leader, epoch, voter, endpoints: known.clone() };
         assert_eq!(begin_quorum_epoch::asked(&request), Ok(expected));
         let end = end_quorum_epoch::ask(&edge, (leader, epoch), &[key(3), key(1)], &endpoints);

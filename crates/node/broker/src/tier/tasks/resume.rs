@@ -38,7 +38,7 @@ pub(super) async fn resume(work: &Work, partition: &Arc<Partition>) -> Next {
     let tier_end = match plan::resume_behind(&remote, partition.view().end()) {
         None => None,
         Some(newest) => match work.folder(name.clone()).end_behind(&remote, newest, partition.view().start()).await {
-            Ok((tier_end, stored)) => Some(tier_end).filter(|_| is_prefix(partition, &stored)),
+            Ok((tier_end, stored)) => is_prefix(partition, &stored).then_some(tier_end),
             Err(RemoteError::Unavailable(_) | RemoteError::Refused(_)) => return Next::After(work.backoff(2)),
             Err(error @ (RemoteError::Missing(_) | RemoteError::Damaged(_) | RemoteError::Local(_))) => {
                 return stay_offline(partition, &error);

@@ -113,7 +113,7 @@ impl Folder {
             user: format!("SCRAM-SHA-512=[name=admin,password={password}]"),
         };
         for machine in &roster.machines {
-            self.equip(roster, machine, Some(&founding).filter(|_| machine.is_controller))?;
+            self.equip(roster, machine, machine.is_controller.then_some(&founding))?;
         }
         roster.write(&self.dir)?;
         let dir = self.dir.display();

@@ -28,7 +28,7 @@ async fn write(site: Site, round: usize, ledger: Ledger) {
     let mut random = site.sim.random(&format!("writer {round}"));
     let producer = site.client(&format!("writers{round}")).await.producer().set("compression.type", "lz4");
     let producer = producer.start().await.unwrap();
-    for number in 0.. {
+    for number in 0..i32::MAX {
         let value = format!("plain {round} {number}");
         if producer.send(NewRecord::to(PLAIN).value(&value)).await.is_ok() {
             ledger.lock().insert(value.clone());
@@ -42,7 +42,7 @@ async fn transact(site: Site, round: usize, ledger: Ledger) {
     let mut random = site.sim.random(&format!("transactions {round}"));
     let client = site.client(&format!("writers{round}")).await;
     let mut producer = None;
-    for number in 0.. {
+    for number in 0..i32::MAX {
         if producer.is_none() {
             producer = client.transactional("writer").set("transaction.timeout.ms", 8_000).start().await.ok();
         }

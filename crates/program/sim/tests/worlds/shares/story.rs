@@ -89,7 +89,7 @@ pub(crate) async fn run(sim: Sim) -> Totals {
 }
 
 fn settings(sim: &Sim, random: &mut Random) -> ShareSettings {
-    let mut has = |what: &'static str| Some(what).filter(|_| random.coin()).inspect(|what| sim.meet(what)).is_some();
+    let mut has = |what: &'static str| random.coin().then_some(what).inspect(|what| sim.meet(what)).is_some();
     ShareSettings {
         orders_by_key: has("order by key"),
         retry_backoff: Duration::from_millis(if has("back-off") { 40 } else { 0 }),

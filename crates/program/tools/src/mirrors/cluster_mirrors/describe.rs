@@ -83,11 +83,11 @@ fn row(mirror: &str, place: TopicPartition, partition: &PartitionView) -> Vec<St
 }
 
 fn lag_records(lag: Lag) -> Option<i64> {
-    Some(lag.records).filter(|_| lag.known > 0 && lag.unknown == 0 && !lag.is_outdated)
+    (lag.known > 0 && lag.unknown == 0 && !lag.is_outdated).then_some(lag.records)
 }
 
 fn lag_ms(lag: Lag) -> Option<u64> {
-    Some(lag.ms).filter(|_| lag.known > 0 && lag.untimed == 0)
+    (lag.known > 0 && lag.untimed == 0).then_some(lag.ms)
 }
 
 fn summary(view: &MirrorView) -> Value {

@@ -44,7 +44,7 @@ impl WithoutLogin {
         if !found.is_empty() && ottla_web::has_authorizer(admin).await.is_ok_and(|has| !has) {
             found.clear();
         }
-        self.checked = Some(now).filter(|_| is_known);
+        self.checked = is_known.then_some(now);
         self.found.clone_from(&found);
         found
     }

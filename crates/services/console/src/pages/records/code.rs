@@ -66,7 +66,7 @@ impl<'a> Example<'a> {
         let headers =
             hit.headers.iter().map(|(name, body)| Some((name.as_str(), text(body)?))).collect::<Option<_>>()?;
         let key = if hit.key.body == Body::Null { None } else { Some(stored(&hit.key)?) };
-        Some(Example { topic, key, value: stored(&hit.value)?, headers }).filter(|_| hit.weight() <= 4 * BYTES_MAX)
+        (hit.weight() <= 4 * BYTES_MAX).then_some(Example { topic, key, value: stored(&hit.value)?, headers })
     }
 
     /// Returns None if the record has a character that the console producer takes as a separator.

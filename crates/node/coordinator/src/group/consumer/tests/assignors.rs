@@ -68,10 +68,10 @@ fn uniform_is_even_and_moves_no_more_than_it_must() {
         check(&spec, &targets);
         let sizes: Vec<usize> = targets.iter().map(|target| target.len()).collect();
         assert!(sizes.iter().max().unwrap() - sizes.iter().min().unwrap() <= 1, "{sizes:?}");
-        let again = with_targets(spec.clone(), targets.clone());
+        let again = with_targets(spec, targets.clone());
         assert_eq!(Assignor::Uniform.assign(&again), targets, "nothing moves without need");
         // One comes: only its own share moves.
-        let mut grown = again.clone();
+        let mut grown = again;
         grown.members.push(Subscriber { id: "z".into(), target: Arc::default(), ..grown.members[0].clone() });
         let after = Assignor::Uniform.assign(&grown);
         check(&grown, &after);
