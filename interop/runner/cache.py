@@ -13,11 +13,12 @@ from . import processes
 
 INTEROP = pathlib.Path(__file__).resolve().parent.parent
 
+# `.python-version` names 3.14 because PyIceberg and lz4, which kafka-python needs, have no wheels for Python 3.15.
 PYTHON_CLIENTS = {
-    "python": ["kafka-python[crc32c,lz4,snappy,zstd]==3.0.12"],
-    "librdkafka": ["confluent-kafka==2.16.1"],
-    "registry": ["confluent-kafka[avro,json,protobuf]==2.16.1", "requests==2.32.5"],
-    "aiokafka": ["aiokafka==0.14.0"],
+    "python": ["kafka-python[crc32c,lz4,snappy,zstd]==3.0.13"],
+    "librdkafka": ["confluent-kafka==2.16.2"],
+    "registry": ["confluent-kafka[avro,json,protobuf]==2.16.2", "requests==2.34.2"],
+    "aiokafka": ["aiokafka==0.15.0"],
     "schemathesis": ["schemathesis==4.32.5"],
 }
 
@@ -105,7 +106,7 @@ def python_program(client, source):
         _install([sys.executable, "-m", "venv", "--without-pip", str(partial)])
         _install([sys.executable, "-m", "pip", "--python", str(partial / "bin" / "python"), *PIP_INSTALL, *requirements])
 
-    target = _made(f"python-{client}-{_digest_text(' '.join(requirements))}", f"installing {' '.join(requirements)}", install)
+    target = _made(f"python-{client}-{_digest_text(' '.join([*requirements, sys.version]))}", f"installing {' '.join(requirements)}", install)
     # -E ignores PYTHONDONTWRITEBYTECODE, with which every start would compile the modules again.
     return [str(target / "bin" / "python"), "-Eu", f"-Xpycache_prefix={_bytecode()}", str(source)]
 

@@ -16,7 +16,7 @@ from ..tally import Tally
 from .browser import check_accessibility, check_columns
 from .mock import serving
 
-PILLOW = "pillow==13.0.0"
+PILLOW = "pillow==13.1.0"
 GALLERY = REPOSITORY / "crates" / "services" / "console" / "tests" / "gallery"
 ASSETS = REPOSITORY / "crates" / "services" / "console" / "assets"
 KEPT = cache.INTEROP / "console" / "pictures"

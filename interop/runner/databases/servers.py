@@ -131,7 +131,7 @@ class Postgres(Database):
                                      dbname=database or self.DATABASE, autocommit=True, prepare_threshold=None)
 
     def driver(self) -> Any:
-        return cache.python_module("psycopg", "psycopg[binary]==3.2.*")
+        return cache.python_module("psycopg", "psycopg[binary]==3.3.*")
 
     def kill(self) -> None:
         # This signal also ends the server's children.
@@ -196,7 +196,7 @@ class MySql(Database):
                                      database=database or self.DATABASE, autocommit=True, client_flag=several_statements)
 
     def driver(self) -> Any:
-        return cache.python_module("pymysql", "PyMySQL[rsa]==1.1.*")
+        return cache.python_module("pymysql", "PyMySQL[rsa]==1.2.*")
 
     def _create(self) -> None:
         # Initialising takes many seconds, so it is done once. The server must be installed before the cache is locked.

@@ -23,7 +23,7 @@ PUBLISHED = r"\$\{(\w+):-\d+\}"
 
 
 def yaml() -> Any:
-    return cache.python_module("yaml", "pyyaml==6.0.2")
+    return cache.python_module("yaml", "pyyaml==6.0.5")
 
 
 def checks() -> Iterator[tuple[str, Callable[[Image, pathlib.Path], None]]]:

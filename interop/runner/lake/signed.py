@@ -61,7 +61,7 @@ class _Proxy(http.server.BaseHTTPRequestHandler):
 
 @contextlib.contextmanager
 def _proxy(catalog_port: int) -> Iterator[str]:
-    cache.python_module("botocore", "botocore==1.40.*")
+    cache.python_module("botocore", "botocore==1.45.*")
     for name in "auth", "awsrequest", "credentials":
         __import__(f"botocore.{name}")
     with listening(type("Proxy", (_Proxy,), {"catalog_port": catalog_port})) as address:

@@ -24,7 +24,7 @@ def original_plugin() -> pathlib.Path:
 
 def driver() -> Any:
     """Returns the module `pymongo`. After this call, `bson` can be imported too."""
-    return cache.python_module("pymongo", "pymongo==4.15.*")
+    return cache.python_module("pymongo", "pymongo==4.21.*")
 
 
 class Mongod:

@@ -22,7 +22,7 @@ class Collector(http.server.ThreadingHTTPServer):
 
     def __init__(self, port: int) -> None:
         super().__init__(("127.0.0.1", port), _Handler)
-        cache.python_module("opentelemetry", "opentelemetry-proto==1.37.0")
+        cache.python_module("opentelemetry", "opentelemetry-proto==1.46.2")
         self.service = importlib.import_module("opentelemetry.proto.collector.trace.v1.trace_service_pb2")
         self.exports: list[Any] = []
         self.heads: set[tuple[str, str, str]] = set()

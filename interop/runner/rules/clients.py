@@ -21,7 +21,7 @@ class Collector(http.server.ThreadingHTTPServer):
 
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
-        cache.python_module("opentelemetry", "opentelemetry-proto==1.37.0")
+        cache.python_module("opentelemetry", "opentelemetry-proto==1.46.2")
         self.service = importlib.import_module("opentelemetry.proto.collector.metrics.v1.metrics_service_pb2")
         # The names of the metrics, by path, principal, client id and software.
         self.metrics: dict[str, set[str]] = defaultdict(set)

@@ -42,13 +42,13 @@ SCHEMA = {"type": "struct", "name": "shop.Order", "fields": [
 
 
 def read_avro(content: bytes) -> list[Any]:
-    cache.python_module("cramjam", "cramjam==2.11.0")
-    cache.python_module("zstandard", "zstandard==0.25.0")
-    return list(cache.python_module("fastavro", "fastavro==1.12.1").reader(io.BytesIO(content)))
+    cache.python_module("cramjam", "cramjam==2.16.0")
+    cache.python_module("zstandard", "zstandard==0.26.0")
+    return list(cache.python_module("fastavro", "fastavro==1.16.0").reader(io.BytesIO(content)))
 
 
 def read_parquet(content: bytes) -> list[Any]:
-    cache.python_module("pyarrow", "pyarrow==22.0.0")
+    cache.python_module("pyarrow", "pyarrow==27.0.0")
     return list(importlib.import_module("pyarrow.parquet").ParquetFile(io.BytesIO(content)).read().to_pylist(maps_as_pydicts="strict"))
 
 

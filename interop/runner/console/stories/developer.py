@@ -119,5 +119,5 @@ def _(stage: Stage) -> None:
 
 def _avro(order: dict[str, Any]) -> bytes:
     out = io.BytesIO()
-    cache.python_module("fastavro", "fastavro==1.14.0").schemaless_writer(out, AVRO, order)
+    cache.python_module("fastavro", "fastavro==1.16.0").schemaless_writer(out, AVRO, order)
     return out.getvalue()

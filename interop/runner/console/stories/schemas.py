@@ -46,7 +46,7 @@ def _(stage: Stage) -> None:
     me.press("Write")
     me.sees("Its value has the schema payments-value, version 1.")
     [message] = site.read("payments", int(re.findall(r"record to payments-(\d)", me.page.inner_text("body"))[0]))
-    fastavro = cache.python_module("fastavro", "fastavro==1.14.0")
+    fastavro = cache.python_module("fastavro", "fastavro==1.16.0")
     assert message.key() == b"\0\0\0\0\1\x1acustomer-4711", message.key()
     assert fastavro.schemaless_reader(io.BytesIO(message.value()[5:]), PAYMENT) == MEANT
     me.fill("Key", "customer-4711")
@@ -65,7 +65,7 @@ def _(stage: Stage) -> None:
     site = stage.site()
     site.create_topic("mixed", 6)
     long = json.dumps({"city": "Köln", "note": "x" * 5000})
-    packed = cache.python_module("msgpack", "msgpack==1.1.1").packb({"n": 2**64 - 1, "tags": ["ö"]})
+    packed = cache.python_module("msgpack", "msgpack==1.2.4").packb({"n": 2**64 - 1, "tags": ["ö"]})
     contents = [long.encode(), b"=1+1", b" two  spaces\n", b"offset=5", b"\xca\xfe", packed, b"1.10"]
     # This is librdkafka's default partitioner.
     site.write("mixed", [{"key": content, "value": content} for content in contents], {"partitioner": "consistent_random"})
