@@ -37,7 +37,7 @@ class RoundCost(NamedTuple):
     allocations: float
     instruction_misses: float
 
-    def less(self, other: "RoundCost") -> "RoundCost":
+    def less(self, other: RoundCost) -> RoundCost:
         return RoundCost(*(own - others for own, others in zip(self, other, strict=True)))
 
 
@@ -48,7 +48,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
     return tally.check("each round is acknowledged, and read in one fetch", lambda: _print_steps(CountedCluster(folder, options.rounds * ROUNDS_PER_UNIT)))
 
 
-def _print_steps(cluster: "CountedCluster") -> None:
+def _print_steps(cluster: CountedCluster) -> None:
     alone, *_ = cluster.count("alone", "1", consumers=0)
     replicated, *_ = cluster.count("replicated", "1:2:3", consumers=0)
     leader, *followers = cluster.count("consumed", "1:2:3", consumers=1)

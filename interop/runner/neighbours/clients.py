@@ -11,7 +11,7 @@ from ..waiting import until
 from .requests import connect
 
 # A client yields the amount of work that each of its steps has finished.
-Steps = Generator[float, None, None]
+Steps = Generator[float]
 RETRY_PAUSE_S = 0.2
 # The sockets' buffers hold more requests than a broker serves in this time.
 REFILL_PAUSE_S = 0.01

@@ -58,7 +58,7 @@ class LoadResult:
                 *(f"{self.p50_ms[step]:.1f} / {self.p99_ms[step]:.1f}" for step in STEPS), f"{self.rate:,.1f} {LOADS[self.load].unit}",
                 f"{self.node_cores:.2f} / {self.client_cores:.2f}", f"{self.disk_mb_per_s:.1f}", f"node {self.controller}"]
 
-    def ratios_to(self, other: "LoadResult") -> list[str]:
+    def ratios_to(self, other: LoadResult) -> list[str]:
         return [self.load, "", *(f"{self.p50_ms[step] / other.p50_ms[step]:.2f} / {self.p99_ms[step] / other.p99_ms[step]:.2f}" for step in STEPS),
                 f"{self.rate / other.rate:.2f}", "", "", ""]
 

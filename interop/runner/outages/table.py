@@ -29,7 +29,7 @@ class Outcome(NamedTuple):
         served = "no" if self.error else f"{self.longest_s:.1f}"
         return f"{served}, {self.lost} lost" if self.lost else served
 
-    def is_worse_than(self, other: "Outcome", margin_s: float) -> bool:
+    def is_worse_than(self, other: Outcome, margin_s: float) -> bool:
         """Serving a client is no merit if its records are lost."""
         if self.lost and not other.lost:
             return True

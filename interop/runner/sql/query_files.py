@@ -55,7 +55,7 @@ def _has_rows(record: FileRecord, rows: list[tuple[Any, ...]]) -> bool:
     for line in record.lines:
         cells = line.split("|")
         candidates = rows[:1] if "nosort" in record.head else rows
-        same = next((row for row in candidates if len(row) == len(cells) and all(map(_is_same, cells, row))), None)
+        same = next((row for row in candidates if len(row) == len(cells) and all(map(_is_same, cells, row, strict=True))), None)
         if same is None:
             return False
         rows.remove(same)

@@ -130,7 +130,8 @@ def _difference(found: Rows, wanted: Rows) -> str:
 
 
 def _are_equal(found: Rows, wanted: Rows) -> bool:
-    return len(found) == len(wanted) and all(len(own) == len(other) and all(map(_is_equal, own, other)) for own, other in zip(found, wanted, strict=True))
+    return len(found) == len(wanted) and all(len(own) == len(other) and all(map(_is_equal, own, other, strict=True))
+                                             for own, other in zip(found, wanted, strict=True))
 
 
 def _is_equal(own: object, other: object) -> bool:
