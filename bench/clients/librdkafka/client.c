@@ -7,8 +7,8 @@
 #include <sys/resource.h>
 #include <time.h>
 
-#define POOL 1024
-#define BATCH 1000
+constexpr int POOL = 1024;
+constexpr int BATCH = 1000;
 
 static double seconds(void) {
     struct timespec now;
@@ -34,7 +34,7 @@ static void set(rd_kafka_conf_t *conf, const char *name, const char *value) {
 
 static long failures = 0;
 
-static void delivered(rd_kafka_t *client, const rd_kafka_message_t *message, void *opaque) {
+static void delivered(rd_kafka_t *, const rd_kafka_message_t *message, void *) {
     if (message->err) failures++;
 }
 
@@ -42,7 +42,7 @@ static void send_records(rd_kafka_t *client, rd_kafka_topic_t *topic, const char
     for (long number = 0; number < count; number++) {
         void *value = (void *)(pool + (number % POOL) * size);
         int flags = RD_KAFKA_MSG_F_COPY | RD_KAFKA_MSG_F_BLOCK;
-        if (rd_kafka_produce(topic, RD_KAFKA_PARTITION_UA, flags, value, size, NULL, 0, NULL) == -1)
+        if (rd_kafka_produce(topic, RD_KAFKA_PARTITION_UA, flags, value, size, nullptr, 0, nullptr) == -1)
             fail("produce", rd_kafka_err2str(rd_kafka_last_error()));
         if (number % BATCH == 0) rd_kafka_poll(client, 0);
     }
@@ -51,7 +51,8 @@ static void send_records(rd_kafka_t *client, rd_kafka_topic_t *topic, const char
 
 int main(int argc, char **argv) {
     if (argc != 8) fail("arguments", "produce|consume ADDRESS TOPIC PARTITIONS COUNT SIZE CODEC");
-    int produces = !strcmp(argv[1], "produce"), partitions = atoi(argv[4]);
+    bool produces = !strcmp(argv[1], "produce");
+    int partitions = atoi(argv[4]);
     long count = atol(argv[5]), size = atol(argv[6]), warm = count / 10;
     char error[512];
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
@@ -74,7 +75,7 @@ int main(int argc, char **argv) {
             state = state * 6364136223846793005ULL + 1442695040888963407ULL;
             pool[at] = 'a' + (state >> 33) % 16;
         }
-        rd_kafka_topic_t *topic = rd_kafka_topic_new(client, argv[3], NULL);
+        rd_kafka_topic_t *topic = rd_kafka_topic_new(client, argv[3], nullptr);
         send_records(client, topic, pool, size, warm);
         begun = seconds(), used = cpu();
         send_records(client, topic, pool, size, count);

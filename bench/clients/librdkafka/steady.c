@@ -31,8 +31,7 @@ static void note(double *times, const rd_kafka_message_t *message) {
     times[number] = seconds();
 }
 
-static void delivered(rd_kafka_t *client, const rd_kafka_message_t *message, void *opaque) {
-    (void)client, (void)opaque;
+static void delivered(rd_kafka_t *, const rd_kafka_message_t *message, void *) {
     note(acknowledged, message);
 }
 
@@ -72,7 +71,7 @@ static void *read_all(void *consumer) {
         rd_kafka_message_destroy(message);
         read++;
     }
-    return NULL;
+    return nullptr;
 }
 
 static int ascending(const void *one, const void *other) {
@@ -93,7 +92,7 @@ static void run(rd_kafka_t *producer, rd_kafka_t *consumer, const char *topic, d
     for (long at = 0; at < size; at++) value[at] = (char)rand();
     acknowledged = calloc(count, sizeof *acknowledged), received = calloc(count, sizeof *received);
     pthread_t reader;
-    pthread_create(&reader, NULL, read_all, consumer);
+    pthread_create(&reader, nullptr, read_all, consumer);
     double begun = seconds();
     for (int32_t number = 0; number < count; number++) {
         while (seconds() - begun < number / rate) usleep(500), rd_kafka_poll(producer, 0);
@@ -107,7 +106,7 @@ static void run(rd_kafka_t *producer, rd_kafka_t *consumer, const char *topic, d
         }
     }
     if (rd_kafka_flush(producer, 600000)) fail("produce", "records were not written");
-    pthread_join(reader, NULL);
+    pthread_join(reader, nullptr);
     printf("figures %f", seconds() - begun);
     print_quantiles(acknowledged, begun, rate);
     print_quantiles(received, begun, rate);
@@ -120,9 +119,9 @@ int main(void) {
     int partitions;
     double rate;
     long size;
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
     while (scanf(" join %255s %255s %d %*d", address, topic, &partitions) == 3) {
-        rd_kafka_t *producer = connect_to(address, NULL), *consumer = connect_to(address, topic);
+        rd_kafka_t *producer = connect_to(address, nullptr), *consumer = connect_to(address, topic);
         join(consumer, topic, partitions);
         puts("figures joined");
         if (scanf(" run %lf %ld %ld", &rate, &count, &size) != 3) fail("input", "run RECORDS_A_SECOND COUNT SIZE");

@@ -22,7 +22,7 @@ class ZonedCluster(Cluster):
         for node in self.nodes:
             node.add_settings({"broker.rack": rack_of(node), "ottla.http.listener": f"127.0.0.1:{self.http[node]}"})
         self.library = folder / "source.so"
-        processes.output(["cc", "-shared", "-fPIC", "-o", self.library, cache.INTEROP / "lanes" / "zones" / "source.c"])
+        processes.output(["cc", "-std=gnu23", "-shared", "-fPIC", "-o", self.library, cache.INTEROP / "lanes" / "zones" / "source.c"])
 
     def map_subnets(self) -> None:
         """Sets the subnets, and returns when every broker has them."""
