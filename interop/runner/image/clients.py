@@ -87,7 +87,8 @@ def certificates(folder: pathlib.Path, hosts: list[str]) -> None:
     folder.mkdir(exist_ok=True)
     new = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
     names = ",".join(f"DNS:{host}" for host in ["localhost", *hosts])
-    run(f"{new} -subj /CN=authority -keyout ca.key -out ca.pem")
+    # Python's default TLS context refuses an authority without a key usage.
+    run(f"{new} -subj /CN=authority -keyout ca.key -out ca.pem -addext keyUsage=critical,keyCertSign")
     run(f"{new} -subj /CN=node -keyout node.key -out node.pem -CA ca.pem -CAkey ca.key "
         f"-addext basicConstraints=CA:FALSE -addext subjectAltName={names}")
     run(f"pkcs12 -export -in node.pem -inkey node.key -out keystore.p12 -passout pass:{STORE_PASSWORD}")
