@@ -12,7 +12,7 @@ from typing import Any
 from .. import cache, processes
 
 PLAYWRIGHT = "playwright==1.66.1"
-AXE = "axe-core@4.14.1"
+AXE = "axe-core@4.14.2"
 FONTS = "dejavu-fonts-ttf@2.37.3"
 FLAGS = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update",
          "--disable-sync", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",

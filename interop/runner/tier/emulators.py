@@ -14,7 +14,7 @@ from ..processes import Process
 from ..servers import free_ports, listens
 from . import stores
 
-AZURITE = "azurite@3.37.0"
+AZURITE = "azurite@3.38.0"
 ACCOUNT = "lane"
 KEY = base64.b64encode(b"hunter2" * 8).decode()
 VERSION = "2021-08-06"
