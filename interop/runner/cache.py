@@ -20,6 +20,8 @@ PYTHON_CLIENTS = {
     "registry": ["confluent-kafka[avro,json,protobuf]==2.16.2", "requests==2.34.2"],
     "aiokafka": ["aiokafka==0.15.0"],
     "schemathesis": ["schemathesis==4.32.5"],
+    # PyPI has this extension for no later DuckDB.
+    "tpch": ["duckdb==1.5.5", "duckdb-extension-tpch==1.5.5"],
 }
 
 

@@ -8,7 +8,8 @@ from typing import Any
 from .. import cache
 from ..tier import stores
 
-DUCKDB = "1.5.5"
+# An extension loads only in its own release, so this is the latest release whose extensions are on PyPI.
+DUCKDB = "2.0.0"
 EXTENSIONS = ("avro", "httpfs", "iceberg")
 Row = dict[str, Any]
 

@@ -11,10 +11,11 @@ import os
 import pathlib
 import re
 import time
+import zlib
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from .. import cache
+from .. import cache, processes
 from ..databases.servers import Postgres
 from ..lake.readers import DUCKDB, duckdb_extension
 from ..servers import Node
@@ -31,7 +32,7 @@ PORTION = f"IF(rowid < 25, 0, HASH(rowid) % {PORTIONS})"
 
 
 class QuerySuite(NamedTuple):
-    # The statements of DuckDB that make the tables.
+    # The statements of DuckDB that make or adjust the tables.
     generation: str
     # The extension of DuckDB that has the queries, or their texts by number.
     queries: str | dict[int, str]
@@ -41,7 +42,7 @@ class QuerySuite(NamedTuple):
 
 SUITES = {
     # At this scale, the queries 17, 20 and 21 only find rows after these updates.
-    "TPC-H": QuerySuite("CALL dbgen(sf=0.005); UPDATE part SET p_brand = 'Brand#23', p_container = 'MED BOX' WHERE p_partkey % 100 = 0;"
+    "TPC-H": QuerySuite("UPDATE part SET p_brand = 'Brand#23', p_container = 'MED BOX' WHERE p_partkey % 100 = 0;"
                         "UPDATE supplier SET s_nationkey = IF(s_suppkey % 2 = 0, 3, 20) WHERE s_suppkey % 5 = 3", "tpch"),
     # The calendar and the clock have the same size at each scale, and most of their rows have no sale.
     "TPC-DS": QuerySuite("CALL dsdgen(sf=0.01); DELETE FROM date_dim WHERE d_year NOT BETWEEN 1997 AND 2004;"
@@ -58,7 +59,10 @@ class SuiteStreams:
         self.site = site
         self.duckdb = cache.python_module("duckdb", f"duckdb=={DUCKDB}").connect(config={"autoinstall_known_extensions": False, "threads": 1})
         queries = suite.queries
-        if isinstance(queries, str):
+        if queries == "tpch":
+            self.duckdb.execute(f"ATTACH '{_tpch_database()}' AS tpch (READ_ONLY); COPY FROM DATABASE tpch TO memory; DETACH tpch")
+            queries = dict(self.rows("SELECT query_nr, query FROM texts.queries"))
+        elif isinstance(queries, str):
             self.duckdb.execute(f"LOAD '{duckdb_extension(queries)}'")
             queries = dict(self.rows(f"SELECT query_nr, query FROM {queries}_queries()"))
         chosen = os.environ.get("TPC_QUERIES")
@@ -110,6 +114,13 @@ class SuiteJudge:
         if _are_equal(found, wanted):
             return f"equal, {len(wanted)} rows"
         return f"differs: {_difference(found, wanted)}"
+
+
+def _tpch_database() -> pathlib.Path:
+    """Returns a file with the tables and queries of TPC-H. Another process writes the file, because the extension needs an older DuckDB."""
+    source = cache.INTEROP / "lanes" / "tpch" / "generate.py"
+    command = cache.python_program("tpch", source)
+    return cache.prepared(f"tpch-{zlib.crc32(source.read_bytes()):x}", lambda partial: processes.output([*command, partial]))
 
 
 def _rows(lines: str) -> Rows:
