@@ -29,7 +29,7 @@ SYSTEM_JAVA = {"PATH": os.environ["PATH"], "JAVA_HOME": os.environ.get("JAVA_HOM
 # The heap of a main class, where it overrides that of the lane.
 HEAPS: dict[str, list[str]] = {}
 # All lanes share the compiled classes, whichever JDK has made them.
-JAVAC = ["javac", *(f"-J{option}" for option in QUICK_START), "-source", "17", "-target", "17", "-nowarn", "-proc:none"]
+JAVAC = ["javac", *(f"-J{option}" for option in QUICK_START), "--release", "25", "-nowarn", "-proc:none"]
 # Compiling every module would be most of the time of an installation. Those that are imported are compiled into `_bytecode`.
 PIP_INSTALL = ["-q", "--disable-pip-version-check", "install", "--no-compile"]
 
