@@ -7,7 +7,9 @@ use std::process::Command;
 
 const SOURCES: &str = "crates/connect/java";
 /// Other releases of the compiler may write other bytes for the same source.
-const COMPILER: &str = "javac 17.";
+const COMPILER: &str = "javac 25";
+/// Workers run plug-ins on Java 17 and newer, as Apache Kafka's workers do.
+const OLDEST_RUNTIME: &str = "17";
 const QUICK_START: [&str; 2] = ["-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC"];
 
 /// Writes the jar.
@@ -41,16 +43,22 @@ pub(crate) fn kafka_jars(root: &Path) -> Result<PathBuf, String> {
     Ok(folder)
 }
 
-/// The jar is not compressed and has fixed times, so its bytes depend only on the classes.
-fn build(root: &Path) -> Result<Vec<u8>, String> {
+/// Fails unless `PATH` has the JDK with which the jar and the image are built.
+pub(crate) fn require_jdk() -> Result<(), String> {
     let version = shell::run(Command::new("javac").args(QUICK_START).arg("-version"))?;
     if !version.starts_with(COMPILER) {
-        return Err(format!("the jar is built with JDK 17, but PATH has {}", version.trim()));
+        return Err(format!("this task needs JDK 25, but PATH has {}", version.trim()));
     }
+    Ok(())
+}
+
+/// The jar is not compressed and has fixed times, so its bytes depend only on the classes.
+fn build(root: &Path) -> Result<Vec<u8>, String> {
+    require_jdk()?;
     let work = root.join(format!("target/java/classes-{}", std::process::id()));
     shell::remove(&work)?;
     let mut javac = Command::new("javac");
-    javac.args(QUICK_START).args(["--release", "17", "-proc:none", "-encoding", "UTF-8", "-d"]).arg(&work);
+    javac.args(QUICK_START).args(["--release", OLDEST_RUNTIME, "-proc:none", "-encoding", "UTF-8", "-d"]).arg(&work);
     javac.arg("-cp").arg(kafka_jars(root)?.join("*"));
     shell::run(javac.args(files(&root.join(SOURCES).join("ottla/host"))?))?;
     let classes = files(&work.join("ottla/host"))?;

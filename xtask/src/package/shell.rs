@@ -13,8 +13,8 @@ const PACKAGES: [(&str, &str); 8] = [
     ("dpkg-deb", "dpkg"),
     ("objcopy", "binutils"),
     ("readelf", "binutils"),
-    ("javac", "openjdk-17-jdk-headless"),
-    ("jlink", "openjdk-17-jdk-headless"),
+    ("javac", "openjdk-25-jdk-headless"),
+    ("jlink", "openjdk-25-jdk-headless"),
     ("mvn", "maven"),
 ];
 
