@@ -226,7 +226,7 @@ class Typed(Process):
     """Kafka's tools in one JVM, because each start of it costs a second or two."""
 
     def __init__(self):
-        command = cache.java_program(cache.INTEROP / "lanes" / "typed", "Typed", "tools", ["-Djava.security.manager=allow"])
+        command = cache.java_program(cache.INTEROP / "lanes" / "typed", "Typed", "tools")
         super().__init__(command, stdin=PIPE, stdout=PIPE, stderr=DEVNULL)
 
     def run(self, tool, *arguments):

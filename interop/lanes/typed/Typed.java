@@ -2,7 +2,6 @@ import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
 import java.nio.charset.StandardCharsets;
-import java.security.Permission;
 import java.util.Arrays;
 import java.util.Base64;
 import java.util.Scanner;
@@ -10,6 +9,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
+import java.util.logging.Level;
+import java.util.logging.Logger;
 
 import org.apache.kafka.common.utils.Exit;
 
@@ -22,6 +23,8 @@ public final class Typed {
     private static final String SEPARATOR = "\u001f";
     private static final int PATIENCE_S = 60;
     private static final int TIMED_OUT = 124;
+    /** A logger loses its level and its filter unless a field holds it. */
+    private static final Logger EXITS = Logger.getLogger("java.lang.Runtime");
 
     public static void main(String[] arguments) throws Exception {
         PrintStream answers = System.out;
@@ -72,26 +75,18 @@ public final class Typed {
         }
     }
 
-    /** A tool ends by Kafka's own Exit, or by the parser of its options, which calls System.exit. */
-    @SuppressWarnings("removal")
+    /**
+     * A tool ends by Kafka's own Exit, or by the parser of its options, which calls System.exit.
+     * The JVM logs that call on the caller's thread before it shuts down, so a log filter can hold the thread there.
+     */
     private static void refuseExit(CompletableFuture<Integer> ended) {
-        Exit.setExitProcedure((code, message) -> end(ended, code));
-        Exit.setHaltProcedure((code, message) -> end(ended, code));
-        System.setSecurityManager(new SecurityManager() {
-            @Override
-            public void checkExit(int code) {
-                end(ended, code);
-            }
-
-            @Override
-            public void checkPermission(Permission permission) {
-                // Everything else is allowed.
-            }
-
-            @Override
-            public void checkPermission(Permission permission, Object context) {
-                // As above.
-            }
+        Exit.setExitProcedure((code, _) -> end(ended, code));
+        Exit.setHaltProcedure((code, _) -> end(ended, code));
+        EXITS.setLevel(Level.FINE);
+        EXITS.setFilter(entry -> {
+            // The message is "Runtime.exit(2)".
+            end(ended, Integer.parseInt(entry.getThrown().getMessage().replaceAll("[^-0-9]", "")));
+            return false;
         });
     }
 
