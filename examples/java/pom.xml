@@ -10,10 +10,13 @@
       <groupId>org.apache.kafka</groupId><artifactId>kafka-clients</artifactId><version>4.4.0</version>
     </dependency>
     <dependency>
-      <groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.0</version>
+      <groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.2</version>
     </dependency>
     <dependency>
-      <groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>1.7.36</version>
+      <groupId>org.slf4j</groupId><artifactId>slf4j-api</artifactId><version>2.0.20</version>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>

@@ -1,11 +1,11 @@
 package shop;
 
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.ObjectMapper;
 
 /** An empty Kafka cluster, which ends with {@link #close} or with this JVM. Copy this class into your tests. */
 public final class Ottla implements AutoCloseable {
@@ -23,7 +23,7 @@ public final class Ottla implements AutoCloseable {
 
     /** Returns an address such as {@code bootstrap_servers} or {@code schema_registry_url}. */
     public String address(String name) {
-        return addresses.required(name).textValue();
+        return addresses.required(name).stringValue();
     }
 
     /** Plans a fault or restarts a node, and returns the reply. */
@@ -36,7 +36,7 @@ public final class Ottla implements AutoCloseable {
         String line = process.inputReader().readLine();
         if (line == null) throw new IOException("ottla has ended; standard error has the reason");
         JsonNode reply = JSON.readTree(line);
-        if (reply.has("error")) throw new IOException(reply.get("error").asText());
+        if (reply.has("error")) throw new IOException(reply.get("error").asString());
         return reply;
     }
 
