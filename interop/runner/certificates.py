@@ -34,14 +34,6 @@ class Verdict:
     as_client: str
 
 
-# Java 17.0.15 reads every string of a subject as UTF-8, and its clients accept SHA-224.
-OF_OLDER_JAVA = {
-    "signed-sha224": Verdict("trusted", REFUSED),
-    "subject-bmp": Verdict("trusted", r"User:CN=\00a\00d\00m\00i\00n"),
-    "subject-teletex-umlaut": Verdict("trusted", "User:CN=M\ufffdller"),
-}
-
-
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """Compares both with the recorded verdicts of Kafka; true when none differs. `--only` names one of the two."""
     for server in [options.only] if options.only else ["kafka", "ottla"]:
@@ -50,18 +42,17 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
             RECORDED.write_text(HEADING + "".join(f"{edge} | {one.as_server} | {one.as_client}\n" for edge, one in found.items()))
         for edge, verdict in found.items():
             expected = _expected(server, edge)
-            if verdict in expected:
+            if verdict == expected:
                 tally.ok(f"{server}: {edge}")
             else:
-                tally.fail(f"{server}: {edge}", f"{verdict}, but expected {expected[0]}")
+                tally.fail(f"{server}: {edge}", f"{verdict}, but expected {expected}")
     return not tally.failed
 
 
-def _expected(server: str, edge: str) -> list[Verdict]:
-    recorded = Verdict(*_rows(RECORDED)[edge])
-    if server == "kafka":
-        return [recorded, OF_OLDER_JAVA.get(edge, recorded)]
-    return [Verdict(REFUSED, REFUSED) if edge in _rows(EDGES / "stricter.txt") else recorded]
+def _expected(server: str, edge: str) -> Verdict:
+    if server == "ottla" and edge in _rows(EDGES / "stricter.txt"):
+        return Verdict(REFUSED, REFUSED)
+    return Verdict(*_rows(RECORDED)[edge])
 
 
 def _rows(path: pathlib.Path) -> dict[str, list[str]]:
