@@ -27,6 +27,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         "transforms of Kafka give equal bytes on both sides": equal.transforms,
         "release 3.9 of Kafka's jars": functools.partial(failures.release, "3.9.1"),
         "release 4.4 of Kafka's jars": functools.partial(failures.release, "4.4.0"),
+        "the host runs on Java 17": failures.oldest_java,
         "original: MongoDB's source and sink": originals.mongodb,
         "original: Debezium hands over and back, with its router as a Java step": originals.debezium,
         "original: a step comes from the folder of its connector": originals.step_folder,

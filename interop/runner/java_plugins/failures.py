@@ -10,6 +10,8 @@ from ..waiting import until
 from .site import IN_JAVA, QUICK_RESTARTS, JavaWorker, is_alive, jars, numbers, records, wait_for_values
 
 ENDLESS = 10**9
+# The oldest Java on which a worker runs plug-ins.
+OLDEST_JDK = "openjdk=17"
 
 
 def of_tasks(node: Node) -> None:
@@ -126,6 +128,20 @@ def release(version: str, node: Node) -> None:
         until("the records are counted", lambda: f'write_total{{connector="{name}",task="0"}} 3' in worker.call("GET", "/metrics").body)
         worker.stop()
         assert "loggers are not set" not in worker.log.read_text()
+
+
+def oldest_java(node: Node) -> None:
+    """The samples are compiled for a newer Java, so Kafka's file connector takes their place."""
+    home = cache.conda_package(OLDEST_JDK) / "lib" / "jvm"
+    (file_plugin,) = jars("connect").glob("connect-file-*.jar")
+    with JavaWorker(node, "oldest-java", {"java.home": str(home), "plugin.path": str(file_plugin)}) as worker:
+        lines = worker.folder / "lines"
+        append(lines, range(3))
+        worker.start()
+        worker.configure("oldest-java", source(lines, "oldest-java") | IN_JAVA)
+        assert wait_for_values(node, "oldest-java", 3) == ["0", "1", "2"]
+        assert os.path.samefile(f"/proc/{worker.running_jvm()}/exe", home / "bin" / "java")
+        worker.stop()
 
 
 def _wait_for_end(pid: int) -> None:
