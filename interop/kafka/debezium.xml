@@ -8,8 +8,9 @@
   <packaging>pom</packaging>
   <properties>
     <kafka.version>4.3.1</kafka.version>
+    <!-- Ottla's connectors name this release in their records, and the recordings are from it. -->
     <debezium.version>3.7.1.Final</debezium.version>
-    <log4j.version>2.24.3</log4j.version>
+    <log4j.version>2.26.1</log4j.version>
   </properties>
   <dependencies>
     <dependency>

@@ -9,7 +9,7 @@
   <properties>
     <kafka.version>4.2.0</kafka.version>
     <flink.version>2.2.1</flink.version>
-    <log4j.version>2.24.3</log4j.version>
+    <log4j.version>2.26.1</log4j.version>
   </properties>
   <dependencies>
     <dependency>

@@ -9,7 +9,7 @@
   <properties>
     <kafka.version>4.3.1</kafka.version>
     <iceberg.version>1.12.0</iceberg.version>
-    <hadoop.version>3.4.1</hadoop.version>
+    <hadoop.version>3.5.0</hadoop.version>
   </properties>
   <dependencies>
     <dependency>

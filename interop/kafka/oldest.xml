@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The oldest Apache Kafka that a mirror copies, with a ZooKeeper that runs on Java 17. -->
+<!-- The oldest Apache Kafka that a mirror copies, with a ZooKeeper that runs on Java 25. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>ottla.interop</groupId>

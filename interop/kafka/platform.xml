@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Kafka Streams and Kafka Connect with its file connectors, newest published: programs that run on the broker under test. -->
+<!-- Kafka Streams and Kafka Connect with its file connectors: programs that run on the broker under test. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>ottla.interop</groupId>
@@ -8,7 +8,7 @@
   <packaging>pom</packaging>
   <properties>
     <kafka.version>4.3.1</kafka.version>
-    <log4j.version>2.24.3</log4j.version>
+    <log4j.version>2.26.1</log4j.version>
   </properties>
   <dependencies>
     <dependency>

@@ -8,11 +8,11 @@
   <packaging>pom</packaging>
   <properties>
     <kafka.version>4.3.1</kafka.version>
-    <log4j.version>2.24.3</log4j.version>
+    <log4j.version>2.26.1</log4j.version>
   </properties>
   <dependencies>
     <dependency>
-      <groupId>org.springframework.kafka</groupId><artifactId>spring-kafka</artifactId><version>4.2.0</version>
+      <groupId>org.springframework.kafka</groupId><artifactId>spring-kafka</artifactId><version>4.2.1</version>
     </dependency>
     <dependency>
       <groupId>org.apache.kafka</groupId><artifactId>kafka-clients</artifactId><version>${kafka.version}</version>

@@ -8,7 +8,7 @@
   <packaging>pom</packaging>
   <properties>
     <kafka.version>4.4.0</kafka.version>
-    <log4j.version>2.24.3</log4j.version>
+    <log4j.version>2.26.1</log4j.version>
   </properties>
   <dependencies>
     <dependency>
@@ -19,7 +19,7 @@
     </dependency>
     <!-- For the lane `sql-figures`. -->
     <dependency>
-      <groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.0</version>
+      <groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.2</version>
     </dependency>
     <dependency>
       <groupId>org.apache.logging.log4j</groupId><artifactId>log4j-core</artifactId><version>${log4j.version}</version>

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Apache Kafka's command-line tools, newest published: a folder of their own, because they need the classes of their own release. -->
+<!-- Apache Kafka's command-line tools: a folder of their own, because they need the classes of their own release. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>ottla.interop</groupId>
@@ -8,7 +8,7 @@
   <packaging>pom</packaging>
   <properties>
     <kafka.version>4.3.1</kafka.version>
-    <log4j.version>2.24.3</log4j.version>
+    <log4j.version>2.26.1</log4j.version>
   </properties>
   <dependencies>
     <dependency>

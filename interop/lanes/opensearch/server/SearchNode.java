@@ -1,15 +1,20 @@
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
+import org.opensearch.Version;
 import org.opensearch.common.settings.Settings;
 import org.opensearch.env.Environment;
 import org.opensearch.node.Node;
-import org.opensearch.transport.Netty4Plugin;
+import org.opensearch.plugins.PluginInfo;
+import org.opensearch.transport.Netty4ModulePlugin;
 
 /** One node of OpenSearch on loopback. Its arguments are a directory, the HTTP port and the transport port. */
 public final class SearchNode extends Node {
+    private static final PluginInfo NETTY = new PluginInfo(
+        "netty", "HTTP and transport", "1", Version.CURRENT, "25", Netty4ModulePlugin.class.getName(), List.of(), false);
+
     private SearchNode(Environment environment) {
-        super(environment, List.of(Netty4Plugin.class), true);
+        super(environment, List.of(NETTY), true);
     }
 
     public static void main(String[] arguments) throws Exception {

@@ -29,7 +29,7 @@
       <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>
     </dependency>
     <dependency>
-      <groupId>org.mockito</groupId><artifactId>mockito-core</artifactId><version>5.20.0</version>
+      <groupId>org.mockito</groupId><artifactId>mockito-core</artifactId><version>5.25.0</version>
     </dependency>
   </dependencies>
 </project>
