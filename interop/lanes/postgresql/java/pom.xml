@@ -7,7 +7,8 @@
     <dependency>
       <groupId>org.postgresql</groupId>
       <artifactId>postgresql</artifactId>
-      <version>42.7.15</version>
+      <!-- 42.7.15 reads the catalog with the operator ~~, which Ottla lacks. -->
+      <version>42.7.14</version>
     </dependency>
   </dependencies>
 </project>
