@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterator
 from subprocess import PIPE
 from typing import Any
+from unittest import mock
 
 from .. import cache, processes
 from ..background import repeated
@@ -17,6 +18,8 @@ from .readers import ordered
 from .site import LakeSite, running
 
 SOURCES = REPOSITORY / "interop" / "lanes" / "lake"
+# Iceberg has no runtime for a Spark after 4.1, whose Hadoop calls `Subject.getSubject`. Java 25 refuses that call.
+SPARK_JDK = "openjdk=21"
 
 
 def spark_jar() -> str:
@@ -50,7 +53,8 @@ class Judges:
         for name, url in catalogs.items():
             own = {"": "org.apache.iceberg.spark.SparkCatalog", ".type": "rest", ".uri": url, ".cache-enabled": "false"}
             settings |= {f"spark.sql.catalog.{name}{suffix}": value for suffix, value in own.items()}
-        return sys.modules["pyspark.sql"].SparkSession.builder.master("local[1]").config(map=settings).getOrCreate()
+        with mock.patch.dict(os.environ, {"JAVA_HOME": str(cache.conda_package(SPARK_JDK) / "lib" / "jvm")}):
+            return sys.modules["pyspark.sql"].SparkSession.builder.master("local[1]").config(map=settings).getOrCreate()
 
     def agree(self, site: LakeSite) -> None:
         """The library has the rows that DuckDB and PyIceberg have, and Spark also has their values."""
