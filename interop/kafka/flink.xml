@@ -8,6 +8,7 @@
   <packaging>pom</packaging>
   <properties>
     <kafka.version>4.2.0</kafka.version>
+    <!-- The latest Kafka connector is built for this series of Flink. -->
     <flink.version>2.2.1</flink.version>
     <log4j.version>2.26.1</log4j.version>
   </properties>
