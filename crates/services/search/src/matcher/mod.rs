@@ -84,7 +84,8 @@ impl Pass<'_> {
     /// Searches a window.
     pub(super) fn search(&mut self, window: &Window, fetched: RangeRecords, now_ms: i64) -> Searched {
         let bytes = fetched.bytes.saturating_sub(fetched.surplus_bytes);
-        let mut searched = Searched { reached: fetched.reached, bytes, ..Searched::default() };
+        let mut searched =
+            Searched { reached: fetched.reached, bytes, time_max: window.time_before, ..Searched::default() };
         for batch in fetched {
             match batch {
                 Ok(batch) => self.search_batch(window, &batch, now_ms, &mut searched),

@@ -12,6 +12,7 @@
 //! would hide all before it from a search for the newest. A record was written after those before it, so a hit is merged by the highest
 //! timestamp up to it in its window. A timestamp in the future proves nothing about later records, and counts only for its own.
 //! The first records of a window have too few predecessors for that, so a search backwards leaves them to its next window.
+//! If a fetch ends within a window, the rest of that window cannot overlap, and gets the highest timestamp of that fetch instead.
 
 use super::cursor::Cursor;
 use crate::display::Hit;
@@ -62,6 +63,8 @@ struct Partition {
     slack_bytes: i64,
     /// The time of the record that was searched last. None before the first window.
     edge: Option<i64>,
+    /// See [`Window::time_before`].
+    time_before: Option<i64>,
     /// Hits that wait until no other partition can have one that comes before them.
     pending: VecDeque<PendingHit>,
 }
@@ -73,6 +76,8 @@ pub(super) struct Window {
     pub(super) offsets: Range<i64>,
     /// The records before this offset are read only for their timestamps.
     pub(super) hits_start: i64,
+    /// The highest timestamp of the fetch before, if that has ended in front of this window.
+    pub(super) time_before: Option<i64>,
     pub(super) bytes_max: i32,
     pub(super) hits_max: usize,
     pub(super) is_backwards: bool,
@@ -112,6 +117,7 @@ impl Plan {
             bytes_per_offset: FIRST_BYTES_PER_OFFSET,
             slack_bytes: FIRST_SLACK_BYTES,
             edge: None,
+            time_before: None,
             pending: VecDeque::new(),
         };
         let partitions = spans.0.into_iter().map(partition).collect();
@@ -166,13 +172,15 @@ impl Plan {
 
     fn window(&self, partition: &Partition) -> Window {
         let Range { start, end } = partition.left;
-        let size = partition.window.min(end - start);
+        let needs_overlap = self.is_backwards && partition.time_before.is_none();
+        let size = partition.window.max(1 + i64::from(needs_overlap)).min(end - start);
         let bytes = size * partition.bytes_per_offset * 9 / 8 + partition.slack_bytes;
         let offsets = if self.is_backwards { end - size..end } else { start..start + size };
-        let overlap = if offsets.start > start { OVERLAP_OFFSETS_MAX.min(size / 4) } else { 0 };
+        let overlap = if needs_overlap && offsets.start > start { (size / 4).clamp(1, OVERLAP_OFFSETS_MAX) } else { 0 };
         Window {
             partition: partition.number,
             hits_start: offsets.start + overlap,
+            time_before: partition.time_before,
             offsets,
             bytes_max: i32::try_from(bytes).unwrap_or(i32::MAX),
             hits_max: self.hits_max - self.hits.len(),
@@ -189,8 +197,10 @@ impl Plan {
         if self.is_backwards && searched.reached < end {
             // The newest part of the window is missing, so its hits cannot be shown yet.
             partition.window = (end - searched.reached).min((searched.reached - start).max((end - start) / GROWTH));
+            partition.time_before = Some(searched.time_max.unwrap_or(i64::MIN));
             return;
         }
+        partition.time_before = None;
         partition.edge = searched.edge.or(partition.edge).or(Some(if self.is_backwards { i64::MAX } else { i64::MIN }));
         self.weight += searched.hits.iter().map(|pending| pending.hit.weight()).sum::<usize>();
         if self.is_backwards {

@@ -33,6 +33,23 @@ fn read(logs: &Logs, window: &Window, segment: i64) -> Searched {
     Searched { reached, bytes: 1000, hits, is_cut, edge, ..Searched::default() }
 }
 
+/// Like [`read`], for a search backwards in which each offset has a hit with the time that `time_of` gives.
+fn read_times(window: &Window, segment: i64, time_of: impl Fn(i64) -> i64) -> Searched {
+    let reached = (window.offsets.start / segment + 1) * segment;
+    let mut searched = Searched { reached, bytes: 1000, time_max: window.time_before, ..Searched::default() };
+    for offset in window.offsets.start..window.offsets.end.min(reached) {
+        searched.time_max = searched.time_max.max(Some(time_of(offset)));
+        if offset <= window.hits_start {
+            searched.edge = searched.time_max;
+        }
+        if offset >= window.hits_start {
+            let merge_time = searched.time_max.unwrap();
+            searched.hits.push_back(PendingHit { hit: hit(window.partition, offset), merge_time });
+        }
+    }
+    searched
+}
+
 /// Searches to the end in runs of at most `hits_max` hits, each stopped after `windows_max` windows that made progress.
 fn search(logs: &Logs, is_backwards: bool, segment: i64, (hits_max, windows_max): (usize, usize)) -> Vec<Hit> {
     let mut rest = Cursor((0..).zip(logs).map(|(partition, log)| (partition, 0..log.len() as i64)).collect());
@@ -78,6 +95,29 @@ proptest! {
     ) {
         let found = search(&logs, is_backwards, segment, (hits_max, usize::MAX));
         assert!(found.iter().map(|hit| if is_backwards { -hit.timestamp } else { hit.timestamp }).is_sorted());
+    }
+}
+
+#[test]
+fn one_old_record_hides_no_newer_one_wherever_fetches_end() {
+    for (old, segment) in (70..100).flat_map(|old| (1..=100).map(move |segment| (old, segment))) {
+        for is_slow in [false, true] {
+            let mut plan = Plan::backwards(Cursor(vec![(0, 0..100), (1, 0..50)]), 25);
+            while let Some(window) = plan.next_window() {
+                let time_of = |offset| match window.partition {
+                    0 if offset == old => 0,
+                    0 => 1000 + offset,
+                    _ => 1 + offset,
+                };
+                plan.take(&window, Searched { is_slow, ..read_times(&window, segment, time_of) });
+            }
+            let found = Vec::from_iter(plan.finish().0.iter().map(|hit| (hit.partition, hit.offset)));
+            assert_eq!(
+                found,
+                Vec::from_iter((75..100).rev().map(|offset| (0, offset))),
+                "{old} in segments of {segment}"
+            );
+        }
     }
 }
 
