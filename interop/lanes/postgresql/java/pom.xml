@@ -7,8 +7,7 @@
     <dependency>
       <groupId>org.postgresql</groupId>
       <artifactId>postgresql</artifactId>
-      <!-- 42.7.15 reads the catalog with the operator ~~, which Ottla lacks. -->
-      <version>42.7.14</version>
+      <version>42.7.15</version>
     </dependency>
   </dependencies>
 </project>

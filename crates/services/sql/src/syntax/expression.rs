@@ -26,6 +26,9 @@ const COMPARISONS: [(&str, Comparison); 7] = [
 /// The operators of regular expressions: whether each is negated, and whether it ignores the case.
 const MATCHES: [(&str, (bool, bool)); 4] =
     [("~", (false, false)), ("~*", (false, true)), ("!~", (true, false)), ("!~*", (true, true))];
+/// PostgreSQL's signs for `LIKE` and `ILIKE`, with the same two properties.
+const LIKES: [(&str, (bool, bool)); 4] =
+    [("~~", (false, false)), ("~~*", (false, true)), ("!~~", (true, false)), ("!~~*", (true, true))];
 const SUMS: [(&str, Arithmetic); 2] = [("+", Arithmetic::Add), ("-", Arithmetic::Subtract)];
 const PRODUCTS: [(&str, Arithmetic); 3] =
     [("*", Arithmetic::Multiply), ("/", Arithmetic::Divide), ("%", Arithmetic::Remainder)];
@@ -91,6 +94,9 @@ impl<'a> SqlParser<'a> {
                 start,
             )?);
             call_of("REGEXP_LIKE", start)
+        } else if let Some((is_opposite, ignores_case)) = self.choice(&LIKES) {
+            is_negated = is_opposite;
+            self.like(&mut operands, ignores_case)?
         } else if let Some(is_opposite) = self.choice(&[("= ANY (", false), ("<> ALL (", true), ("!= ALL (", true)]) {
             is_negated = is_opposite;
             self.equals_any(&mut operands)?
@@ -145,7 +151,9 @@ impl<'a> SqlParser<'a> {
             operands.extend(self.list(Self::term)?);
             self.require(")").map(|()| TermForm::In)?
         } else if self.sees("LIKE") || self.sees("ILIKE") && !self.sees("ILIKE FROM") && !self.sees("ILIKE ,") {
-            self.like(operands)?
+            let ignores_case = self.sees("ILIKE");
+            self.advance();
+            self.like(operands, ignores_case)?
         } else {
             return Ok(None);
         }))
@@ -174,9 +182,7 @@ impl<'a> SqlParser<'a> {
         Ok(TermForm::Not)
     }
 
-    fn like(&mut self, operands: &mut Vec<Term>) -> Checked<TermForm> {
-        let ignores_case = self.sees("ILIKE");
-        self.advance();
+    fn like(&mut self, operands: &mut Vec<Term>, ignores_case: bool) -> Checked<TermForm> {
         operands.push(self.concatenation()?);
         if ignores_case {
             let lower = |text: Term| self.made(call_of("LCASE", text.span), vec![text.clone()], text.span);
