@@ -32,7 +32,10 @@ pub(crate) fn client(host: &Host, bucket: &str, settings: &StoreSettings) -> Res
     let address = settings.get(ENDPOINT).unwrap_or("https://storage.googleapis.com").trim_end_matches('/');
     let url = endpoint(settings.name(ENDPOINT), address)?;
     let connector = Connector::new(host, &url, settings.proxy("gcs.proxy.url")?, STALL_TIMEOUT, None)?;
-    let builder = with_credentials(host, settings)?.with_bucket_name(bucket).with_base_url(address);
+    let builder = with_credentials(host, settings)?
+        .with_bucket_name(bucket)
+        .with_base_url(address)
+        .with_disable_bulk_delete(true);
     // The library's error may quote the credentials.
     let backend = builder.with_retry(no_retries()).with_http_connector(connector.clone()).build().map_err(|_| {
         Fault(format!(
