@@ -63,7 +63,7 @@ public class Applications {
         var builder = new StreamsBuilder();
         builder.stream(topic, Consumed.with(TEXT, TEXT)).groupByKey().count().toStream()
             .foreach((key, count) -> System.out.println(topic + " count " + count));
-        var settings = Map.of("application.id", topic, "bootstrap.servers", address, "state.dir", "state-" + address,
+        var settings = Map.of("application.id", topic, "bootstrap.servers", address, "state.dir", "state-" + address + "-" + topic,
             "processing.guarantee", "exactly_once_v2");
         var streams = new KafkaStreams(builder.build(), new StreamsConfig(settings));
         INSTANCES.put(address + topic, streams);

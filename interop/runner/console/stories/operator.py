@@ -27,8 +27,7 @@ def _(stage: Stage) -> None:
                           for partition in (0, 1) for hours in range(21, -1, -1)])
     member = stage.ending.enter_context(contextlib.closing(kafka().Consumer(
         site.client | {"group.id": "billing", "client.id": "billing-7", "enable.auto.commit": False, "max.poll.interval.ms": 900_000})))
-    member.subscribe(["orders"])
-    until("the member's partitions", lambda: member.poll(0.1) is not None or len(member.assignment()) == 2)
+    # The member joins later, because a group with members has eight minutes for records that have arrived with old timestamps.
     member.commit(offsets=[kafka().TopicPartition("orders", 0, 22), kafka().TopicPartition("orders", 1, 0)], asynchronous=False)
 
     me = stage.visit(site.url)
@@ -36,10 +35,16 @@ def _(stage: Stage) -> None:
     me.sees("1 thing needs you")
     me.sees(re.compile(r"It is 21 h 3\d min behind in orders, which keeps records for 24 h"))
     _follow(me, "billing loses records")
-    me.sees(re.compile(r"orders-0\s+0 s\s+0\s+22\s+22\s+billing-7"))
-    me.sees(re.compile(r"orders-1\s+21 h( \d\d min)?\s+22\s+0\s+22\s+billing-7 127\.0\.0\.1"))
+    me.sees(re.compile(r"orders-1\s+21 h( \d\d min)?\s+22\s+0\s+22"))
     me.follow("Keep records longer")
     me.sees("retention.ms")
+
+    member.subscribe(["orders"])
+    until("the member's partitions", lambda: member.poll(0.1) is not None or len(member.assignment()) == 2)
+    me.follow("Groups")
+    me.follow("billing")
+    me.sees(re.compile(r"orders-0\s+0 s\s+0\s+22\s+22\s+billing-7"))
+    me.sees(re.compile(r"orders-1\s+21 h( \d\d min)?\s+22\s+0\s+22\s+billing-7 127\.0\.0\.1"))
     me.follow("Brokers")
     me.sees(re.compile(r"State\s+up"))
     me.follow("Broker 1")
