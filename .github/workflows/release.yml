@@ -32,10 +32,11 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: ./.github/actions/java
       - name: Install the tools for packages and images
         run: |
           apt-get update -q
-          apt-get install -qy rpm python3 python3-venv bash-static busybox-static ca-certificates tzdata maven openjdk-17-jdk-headless
+          apt-get install -qy rpm python3 python3-venv bash-static busybox-static ca-certificates tzdata
           git config --global --add safe.directory "$PWD"
       - run: rustup component add llvm-tools
       - run: cargo xtask package --release

@@ -12,12 +12,15 @@ runs:
       with:
         node-version: 26
     - uses: mamba-org/setup-micromamba@v2
-    - name: Install Java, Maven, Python and the linters
+    - uses: ./.github/actions/java
+    - name: Install Python, GCC and the linters
       shell: bash
       run: |
-        apt-get update -q
-        apt-get install -qy maven openjdk-17-jdk-headless
-        micromamba create -qy -p /opt/python -c conda-forge python=3.11 pip
+        micromamba create -qy -p /opt/python -c conda-forge "python=$(cat .python-version)" pip
         echo /opt/python/bin >> "$GITHUB_PATH"
+        # The compiler must use Debian's headers and libraries instead of its own.
+        micromamba create -qy -p /opt/gcc -c conda-forge gcc_impl_linux-64=16
+        printf '#!/bin/sh\nexec /opt/gcc/bin/x86_64-conda-linux-gnu-gcc --sysroot=/ -B/usr/lib/x86_64-linux-gnu -I/usr/include/x86_64-linux-gnu "$@"\n' > /usr/local/bin/cc
+        chmod +x /usr/local/bin/cc
         rustup component add clippy rustfmt llvm-tools
         git config --global --add safe.directory "$PWD"

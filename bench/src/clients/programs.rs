@@ -42,7 +42,9 @@ impl Program {
             }
             Program::Librdkafka => {
                 let source = sources.join("librdkafka").join("client.c");
-                output(Command::new("cc").arg("-O2").arg(source).arg("-o").arg(&path).arg("-lrdkafka"))?;
+                output(
+                    Command::new("cc").args(["-std=gnu23", "-O2"]).arg(source).arg("-o").arg(&path).arg("-lrdkafka"),
+                )?;
                 Ok(Built::Native { path, verb: None })
             }
             Program::FranzGo => {

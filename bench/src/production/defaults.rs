@@ -70,7 +70,14 @@ pub(super) fn measure_rows(options: &Options) -> Result<Results> {
 
 fn librdkafka(folder: &Path) -> Result<LineProgram> {
     let (source, program) = (layout::repository().join("bench/clients/librdkafka/steady.c"), folder.join("steady"));
-    output(Command::new("cc").arg("-O2").arg(source).arg("-o").arg(&program).args(["-lrdkafka", "-lpthread"]))?;
+    output(
+        Command::new("cc")
+            .args(["-std=gnu23", "-O2"])
+            .arg(source)
+            .arg("-o")
+            .arg(&program)
+            .args(["-lrdkafka", "-lpthread"]),
+    )?;
     LineProgram::start(&mut Command::new(program))
 }
 
