@@ -35,6 +35,13 @@ def old_record_at_any_offset_does_not_hide_those_before_it(user: User) -> None:
         equal([value["n"] for value in user.values(f"resent-{old} --last 20")], times[80:])
 
 
+def old_record_at_the_end_of_a_fetch_does_not_hide_those_before_it(user: User) -> None:
+    for old in range(7, 12):
+        times = [0 if offset == old else 1000 + offset for offset in range(12)]
+        _write_times(user, f"large-{old}", times, [1, 2], size=900_000)
+        equal([value["n"] for value in user.values(f"large-{old} --last 12")], times)
+
+
 def record_from_the_future_does_not_hide_other_partitions(user: User) -> None:
     _write_times(user, "early", [1, int(time.time() * 1000) + 1_800_000 - START_MS, 2, 3], [4, 5])
     equal(user.values("early --last 2"), [{"n": 4}, {"n": 5}])
@@ -110,4 +117,5 @@ def records_that_vanish_meanwhile_fail_the_export(user: User) -> None:
 CHECKS = [options_select_records_in_the_order_of_time, copy_has_the_same_bytes, csv_has_every_field_and_no_formula,
           follower_reads_a_new_partition, records_that_vanish_meanwhile_fail_the_export, csv_keeps_numbers_and_texts_apart,
           several_topics_name_their_records, old_record_at_its_end_does_not_hide_a_partition,
-          old_record_at_any_offset_does_not_hide_those_before_it, record_from_the_future_does_not_hide_other_partitions]
+          old_record_at_any_offset_does_not_hide_those_before_it, old_record_at_the_end_of_a_fetch_does_not_hide_those_before_it,
+          record_from_the_future_does_not_hide_other_partitions]

@@ -288,13 +288,15 @@ impl Turn<'_> {
         let Window { partition, offsets, .. } = window.clone();
         let clock = &self.searches.host.clock;
         let (reached, bytes, began) = (fetched.reached, fetched.bytes, clock.monotonic());
-        if window.is_backwards && (offsets.start + 1..offsets.end).contains(&reached) {
-            return (Searched { reached, bytes, ..Searched::default() }, None);
-        }
-        let window = window.clone();
+        // Without the newest part of a window, the plan can use only the timestamps.
+        let is_short = window.is_backwards && (offsets.start + 1..offsets.end).contains(&reached);
+        let window = Window { hits_start: if is_short { offsets.end } else { window.hits_start }, ..window.clone() };
         let now_ms = clock.wall().0;
         let work = move |pass: &mut Pass<'_>| (pass.search(&window, fetched.clone(), now_ms), pass.remark.take());
         let (mut searched, mut remark) = self.pass(matcher, work).await.unwrap_or_default();
+        if is_short {
+            return (Searched { reached, bytes, time_max: searched.time_max, ..Searched::default() }, None);
+        }
         if searched.reached <= offsets.start {
             let (first, last) = (offsets.start, offsets.end - 1);
             remark = Some(format!("Offsets {first} to {last} of partition {partition} cannot be read now."));

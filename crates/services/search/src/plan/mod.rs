@@ -12,7 +12,7 @@
 //! would hide all before it from a search for the newest. A record was written after those before it, so a hit is merged by the highest
 //! timestamp up to it in its window. A timestamp in the future proves nothing about later records, and counts only for its own.
 //! The first records of a window have too few predecessors for that, so a search backwards leaves them to its next window.
-//! If a fetch ends within a window, the rest of that window cannot overlap, and gets the highest timestamp of that fetch instead.
+//! If a fetch ends within a window, a window that begins there cannot overlap, and gets the highest timestamp of that fetch instead.
 
 use super::cursor::Cursor;
 use crate::display::Hit;
@@ -76,7 +76,7 @@ pub(super) struct Window {
     pub(super) offsets: Range<i64>,
     /// The records before this offset are read only for their timestamps.
     pub(super) hits_start: i64,
-    /// The highest timestamp of the fetch before, if that has ended in front of this window.
+    /// The highest timestamp of the fetch before, if that has ended at the start of this window.
     pub(super) time_before: Option<i64>,
     pub(super) bytes_max: i32,
     pub(super) hits_max: usize,
@@ -197,7 +197,8 @@ impl Plan {
         if self.is_backwards && searched.reached < end {
             // The newest part of the window is missing, so its hits cannot be shown yet.
             partition.window = (end - searched.reached).min((searched.reached - start).max((end - start) / GROWTH));
-            partition.time_before = Some(searched.time_max.unwrap_or(i64::MIN));
+            let is_adjacent = end - partition.window == searched.reached;
+            partition.time_before = is_adjacent.then(|| searched.time_max.unwrap_or(i64::MIN));
             return;
         }
         partition.time_before = None;

@@ -101,22 +101,23 @@ proptest! {
 #[test]
 fn one_old_record_hides_no_newer_one_wherever_fetches_end() {
     for (old, segment) in (70..100).flat_map(|old| (1..=100).map(move |segment| (old, segment))) {
-        for is_slow in [false, true] {
-            let mut plan = Plan::backwards(Cursor(vec![(0, 0..100), (1, 0..50)]), 25);
+        // The other partition is far behind, or its times alternate with those of the first.
+        for (other_start, is_slow) in [(1, false), (1, true), (1001, false), (1001, true)] {
+            let time_of = |partition, offset| match partition {
+                0 if offset == old => 0,
+                0 => 1000 + 2 * offset,
+                _ => other_start + 2 * offset,
+            };
+            let mut plan = Plan::backwards(Cursor(vec![(0, 0..100), (1, 0..100)]), 25);
             while let Some(window) = plan.next_window() {
-                let time_of = |offset| match window.partition {
-                    0 if offset == old => 0,
-                    0 => 1000 + offset,
-                    _ => 1 + offset,
-                };
-                plan.take(&window, Searched { is_slow, ..read_times(&window, segment, time_of) });
+                let searched = read_times(&window, segment, |offset| time_of(window.partition, offset));
+                plan.take(&window, Searched { is_slow, ..searched });
             }
+
+            let mut expected = Vec::from_iter((1..100).rev().flat_map(|offset| [(0, offset), (1, offset)]));
+            expected.sort_by_key(|&(partition, at)| -time_of(partition, at).max(time_of(partition, at - 1)));
             let found = Vec::from_iter(plan.finish().0.iter().map(|hit| (hit.partition, hit.offset)));
-            assert_eq!(
-                found,
-                Vec::from_iter((75..100).rev().map(|offset| (0, offset))),
-                "{old} in segments of {segment}"
-            );
+            assert_eq!(found, expected[..25], "{old} in segments of {segment}");
         }
     }
 }
