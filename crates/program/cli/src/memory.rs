@@ -29,6 +29,8 @@ const PAGE_MAX_RECLAIM: c_int = 41;
 /// Pages of one block size beyond which a thread takes no further page back when it frees a block. Only its owner can free a
 /// page, and that thread may sleep for a long time after another one has freed the last block.
 const OWNED_PAGES_MAX: c_long = 2;
+/// The number of mimalloc's option `arena_purge_mult`, which are the seconds until a free page returns to Linux.
+const ARENA_PURGE_MULT: c_int = 24;
 
 // SAFETY: the functions have these signatures in the library that `mimalloc` links, which checks the number of an option.
 unsafe extern "C" {
@@ -77,7 +79,10 @@ unsafe impl GlobalAlloc for ProgramAllocator {
 /// Sets the allocator up. Call it before any thread starts.
 pub(crate) fn configure() {
     // SAFETY: this is the only thread.
-    unsafe { mi_option_set(PAGE_MAX_RECLAIM, OWNED_PAGES_MAX) };
+    unsafe {
+        mi_option_set(PAGE_MAX_RECLAIM, OWNED_PAGES_MAX);
+        mi_option_set(ARENA_PURGE_MULT, 1);
+    }
 }
 
 /// Starts the thread. The allocator returns free pages only while it allocates new ones, so a server that has become idle
@@ -117,7 +122,7 @@ fn resident_kib() -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{PAGE_MAX_RECLAIM, mi_option_get};
+    use super::{ARENA_PURGE_MULT, PAGE_MAX_RECLAIM, mi_option_get};
 
     #[test]
     fn blocks_keep_their_alignment_and_content_when_they_grow() {
@@ -137,9 +142,10 @@ mod tests {
         assert!(words.into_iter().eq(0..2000) && lines.into_iter().eq((0..2000).map(CacheLine)));
     }
 
-    /// The numbers change between versions of mimalloc. No other pair of neighbours has these defaults.
+    /// The numbers change between versions of mimalloc. No other pairs of neighbours have these defaults.
     #[test]
-    fn the_number_of_the_option_is_that_of_the_linked_allocator() {
+    fn the_numbers_of_the_options_are_those_of_the_linked_allocator() {
         assert_eq!([mi_option_get(PAGE_MAX_RECLAIM), mi_option_get(PAGE_MAX_RECLAIM + 1)], [-1, 32]);
+        assert_eq!([mi_option_get(ARENA_PURGE_MULT), mi_option_get(ARENA_PURGE_MULT + 1)], [4, 1]);
     }
 }
