@@ -281,7 +281,8 @@ async fn admin_routes_are_only_on_the_admin_listener() {
 
 #[tokio::test]
 async fn only_allowed_origins_get_cors_headers() {
-    let headers = ("response.http.headers.config", r#"add X-A: 1, "set Cache-Control: no-cache, no-store""#);
+    let headers =
+        ("response.http.headers.config", r#"add X-A: 1, add X-Site: Zürich, "set Cache-Control: no-cache, no-store""#);
     let broker = Broker::start().await;
     let node = Node::start(&broker, &[("access.control.allow.origin", "http://ui"), headers]).await;
     for (line, origin, is_allowed) in
@@ -292,6 +293,7 @@ async fn only_allowed_origins_get_cors_headers() {
         let response = node.send(0, request).await;
         assert_eq!(response.headers().contains_key("access-control-allow-origin"), is_allowed, "{line} {origin}");
         assert_eq!(response.headers()["cache-control"], "no-cache, no-store");
+        assert_eq!(response.headers()["x-site"], "Zürich");
     }
 }
 

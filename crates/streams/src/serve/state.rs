@@ -55,19 +55,21 @@ impl Port {
         let answer = slot.lock().take();
         match answer {
             Some(Found::Page(rows)) => response(StatusCode::OK, "application/json", rows),
-            Some(Found::Elsewhere(server)) => match HeaderValue::from_str(&format!("http://{server}{address}")) {
-                Ok(location) => {
-                    let mut moved =
-                        response(StatusCode::TEMPORARY_REDIRECT, "text/plain", "another instance has the key\n");
-                    moved.headers_mut().insert(LOCATION, location);
-                    moved
+            Some(Found::Elsewhere(server)) => {
+                match HeaderValue::from_bytes(format!("http://{server}{address}").as_bytes()) {
+                    Ok(location) => {
+                        let mut moved =
+                            response(StatusCode::TEMPORARY_REDIRECT, "text/plain", "another instance has the key\n");
+                        moved.headers_mut().insert(LOCATION, location);
+                        moved
+                    }
+                    Err(_) => response(
+                        StatusCode::BAD_GATEWAY,
+                        "text/plain",
+                        "application.server of another instance is no address\n",
+                    ),
                 }
-                Err(_) => response(
-                    StatusCode::BAD_GATEWAY,
-                    "text/plain",
-                    "application.server of another instance is no address\n",
-                ),
-            },
+            }
             Some(Found::Unnamed) => response(
                 StatusCode::NOT_FOUND,
                 "text/plain",

@@ -124,7 +124,7 @@ impl Aiven {
     fn headers(&self) -> Done<HeaderMap> {
         let value = |setting: &str, text: &str| {
             let wrong = || Fault::Stuck(format!("{setting} must have a text without control characters"));
-            HeaderValue::try_from(text).ok().filter(|value| !value.is_empty()).ok_or_else(wrong)
+            HeaderValue::from_bytes(text.as_bytes()).ok().filter(|value| !value.is_empty()).ok_or_else(wrong)
         };
         let mut headers = headers::parse("http.headers.additional", self.headers.iter().map(String::as_str))?;
         if let Some(content_type) = &self.content_type {

@@ -120,7 +120,7 @@ impl Login {
 
     fn token(&self, reply: &Reply) -> Option<Token> {
         let issued = IssuedToken::read(&reply.body, &self.token_field)?;
-        let mut header = HeaderValue::try_from(format!("Bearer {}", issued.token.reveal())).ok()?;
+        let mut header = HeaderValue::from_bytes(format!("Bearer {}", issued.token.reveal()).as_bytes()).ok()?;
         header.set_sensitive(true);
         let lifetime = issued.lifetime.unwrap_or(LIFETIME_MAX).min(LIFETIME_MAX);
         Some(Token { header, renew_at: host().clock.monotonic() + lifetime / 10 * 9 })

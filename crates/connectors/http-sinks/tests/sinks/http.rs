@@ -30,12 +30,12 @@ fn provider() -> Mock {
 #[tokio::test]
 async fn records_are_posted_in_order_over_one_connection() {
     let service = Mock::answering([]);
-    let settings = "/in headers=A:1|B:x:y auth.type=BASIC connection.user=me connection.password=hunter2";
+    let settings = "/in headers=A:1|B:x:ü auth.type=BASIC connection.user=me connection.password=hunter2";
     open(&service, settings).await.put(letters("ab")).await.unwrap();
     assert_eq!((service.lines(), service.bodies()), (vec!["POST /in".into(); 2], vec!["a".into(), "b".into()]));
     let second = &service.seen()[1];
     let headers = ["a", "b", "authorization", "idempotency-key"].map(|name| second.header(name).unwrap());
-    assert_eq!((headers, second.connection), (["1", "x:y", "Basic bWU6aHVudGVyMg==", "t:0:1-1"], 0));
+    assert_eq!((headers, second.connection), (["1", "x:ü", "Basic bWU6aHVudGVyMg==", "t:0:1-1"], 0));
 }
 
 #[tokio::test]

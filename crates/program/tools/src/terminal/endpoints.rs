@@ -82,7 +82,7 @@ pub(super) fn connect_nodes(settings: &Properties) -> Result<Nodes, Failure> {
             Some(login.split_once(':').map(|(user, password)| basic(user, password)).ok_or_else(wrong)?)
         }
         (None, Some(token)) => Some(
-            HeaderValue::try_from(format!("Bearer {token}"))
+            HeaderValue::from_bytes(format!("Bearer {token}").as_bytes())
                 .during(|| format!("use {CONNECT_PREFIX}bearer.auth.token"))?,
         ),
         (None, None) => None,

@@ -262,6 +262,6 @@ fn redirect(to: &str) -> Response {
 }
 
 fn with(mut response: Response, name: HeaderName, value: &str) -> Response {
-    response.headers_mut().extend(HeaderValue::try_from(value).ok().map(|value| (name, value)));
+    response.headers_mut().extend(HeaderValue::from_bytes(value.as_bytes()).ok().map(|value| (name, value)));
     response
 }

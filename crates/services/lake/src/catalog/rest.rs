@@ -121,7 +121,7 @@ fn headers(given: &Properties) -> Result<HeaderMap, Fault> {
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     for (setting, value) in given {
         let Some(name) = setting.strip_prefix(RestSettings::HEADER_PREFIX) else { continue };
-        let header = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok());
+        let header = HeaderName::try_from(name).ok().zip(HeaderValue::from_bytes(value.as_bytes()).ok());
         let (name, value) = header.ok_or_else(|| Fault(format!("{setting} is no header of HTTP")))?;
         headers.insert(name, value);
     }
@@ -261,7 +261,7 @@ impl RestCatalog {
     ) -> Result<Response, TableError> {
         let mut headers = link.headers.clone();
         headers.extend(
-            HeaderValue::try_from(format!("Bearer {token}"))
+            HeaderValue::from_bytes(format!("Bearer {token}").as_bytes())
                 .ok()
                 .filter(|_| !token.is_empty())
                 .map(|value| (AUTHORIZATION, value)),

@@ -74,7 +74,9 @@ pub(super) async fn hits(cx: &PageContext) -> Outcome {
             found = Box::pin(searches.find(&client, &query, PART)).await.map_err(io::Error::other)?;
         }
     });
-    response.headers_mut().extend(HeaderValue::try_from(name).ok().map(|name| (CONTENT_DISPOSITION, name)));
+    response
+        .headers_mut()
+        .extend(HeaderValue::from_bytes(name.as_bytes()).ok().map(|name| (CONTENT_DISPOSITION, name)));
     Ok(Answer::Raw(response))
 }
 

@@ -93,7 +93,7 @@ fn destination(place: &PageAddress, next: &str) -> String {
 
 fn redirect(to: &str, cookie: HeaderValue) -> Response {
     let mut response = response(StatusCode::SEE_OTHER, "text/plain", "");
-    response.headers_mut().extend(HeaderValue::try_from(to).ok().map(|to| (LOCATION, to)));
+    response.headers_mut().extend(HeaderValue::from_bytes(to.as_bytes()).ok().map(|to| (LOCATION, to)));
     response.headers_mut().append(SET_COOKIE, cookie);
     response
 }
