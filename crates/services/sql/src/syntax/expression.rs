@@ -85,18 +85,9 @@ impl<'a> SqlParser<'a> {
         let mut is_negated = has_not && self.takes("NOT");
         let form = if is_test {
             self.test(&mut operands)?
-        } else if let Some((is_opposite, ignores_case)) = self.choice(&MATCHES) {
+        } else if let Some((form, is_opposite)) = self.pattern_match(&mut operands, start)? {
             is_negated = is_opposite;
-            operands.push(self.concatenation()?);
-            operands.push(self.made(
-                TermForm::Literal(Value::String(if ignores_case { "i" } else { "" }.into())),
-                vec![],
-                start,
-            )?);
-            call_of("REGEXP_LIKE", start)
-        } else if let Some((is_opposite, ignores_case)) = self.choice(&LIKES) {
-            is_negated = is_opposite;
-            self.like(&mut operands, ignores_case)?
+            form
         } else if let Some(is_opposite) = self.choice(&[("= ANY (", false), ("<> ALL (", true), ("!= ALL (", true)]) {
             is_negated = is_opposite;
             self.equals_any(&mut operands)?
@@ -180,6 +171,18 @@ impl<'a> SqlParser<'a> {
         let (start, any) = (operands[0].span, TermForm::InQuery(self.subquery()?, opposite));
         *operands = vec![self.made(any, std::mem::take(operands), start)?];
         Ok(TermForm::Not)
+    }
+
+    /// Parses a sign that matches a pattern, and the pattern. Returns also whether the sign is negated.
+    fn pattern_match(&mut self, operands: &mut Vec<Term>, start: Span) -> Checked<Option<(TermForm, bool)>> {
+        if let Some((is_negated, ignores_case)) = self.choice(&LIKES) {
+            return Ok(Some((self.like(operands, ignores_case)?, is_negated)));
+        }
+        let Some((is_negated, ignores_case)) = self.choice(&MATCHES) else { return Ok(None) };
+        operands.push(self.concatenation()?);
+        let flags = Value::String(if ignores_case { "i" } else { "" }.into());
+        operands.push(self.made(TermForm::Literal(flags), vec![], start)?);
+        Ok(Some((call_of("REGEXP_LIKE", start), is_negated)))
     }
 
     fn like(&mut self, operands: &mut Vec<Term>, ignores_case: bool) -> Checked<TermForm> {
