@@ -94,14 +94,31 @@ pub(super) fn add_libraries(program: &Path, tree: &Tree) -> Result<usize, String
     let outside = listed.split_whitespace().filter(|word| !Path::new(word).starts_with(&tree.dir));
     let paths: Vec<&str> = outside.filter_map(|word| word.strip_prefix('/')).collect();
     for path in &paths {
-        shell::copy(&Path::new("/").join(path), &tree.dir.join(path), 0o755)?;
+        shell::copy(&Path::new("/").join(path), &tree.dir.join(place_in_image(path, &paths)), 0o755)?;
     }
     Ok(paths.len())
 }
 
+/// The image has no `ld.so.cache`, so a library from any other folder goes beside the C library. Programs name the loader's path.
+fn place_in_image(library: &str, all: &[&str]) -> PathBuf {
+    let name = library.rsplit('/').next().unwrap_or(library);
+    match all.iter().find(|path| path.ends_with("/libc.so.6")) {
+        Some(libc) if !name.starts_with("ld-linux") => Path::new(libc).with_file_name(name),
+        _ => library.into(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::System;
+    use super::{System, place_in_image};
+    use std::path::PathBuf;
+
+    #[test]
+    fn libraries_go_where_the_loader_searches_without_a_cache() {
+        let all = ["opt/gcc/lib/libgcc_s.so.1", "lib/x86_64-linux-gnu/libc.so.6", "lib64/ld-linux-x86-64.so.2"];
+        let expected = ["lib/x86_64-linux-gnu/libgcc_s.so.1", all[1], all[2]];
+        assert_eq!(all.map(|library| place_in_image(library, &all)), expected.map(PathBuf::from));
+    }
 
     #[test]
     fn missing_packages_are_named_with_the_command_that_installs_them() {
