@@ -44,7 +44,6 @@ class Judges:
 
     def _spark(self, catalogs: dict[str, str]) -> Any:
         os.environ["SPARK_LOCAL_IP"] = "127.0.0.1"
-        # Iceberg has a runtime for no later Spark.
         cache.python_module("pyspark", "pyspark==4.1.*")
         __import__("pyspark.sql")
         settings = {"spark.driver.extraClassPath": spark_jar(), "spark.ui.enabled": "false", "spark.ui.showConsoleProgress": "false",

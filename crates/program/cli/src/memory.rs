@@ -29,7 +29,7 @@ const PAGE_MAX_RECLAIM: c_int = 41;
 /// Pages of one block size beyond which a thread takes no further page back when it frees a block. Only its owner can free a
 /// page, and that thread may sleep for a long time after another one has freed the last block.
 const OWNED_PAGES_MAX: c_long = 2;
-/// The number of mimalloc's option `arena_purge_mult`, which are the seconds until a free page returns to Linux.
+/// The number of mimalloc's option `arena_purge_mult`. A free page returns to Linux after as many seconds as its value.
 const ARENA_PURGE_MULT: c_int = 24;
 
 // SAFETY: the functions have these signatures in the library that `mimalloc` links, which checks the number of an option.

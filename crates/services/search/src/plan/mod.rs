@@ -23,7 +23,7 @@ use std::ops::Range;
 mod tests;
 
 const WINDOW_OFFSETS_MIN: i64 = 16;
-/// Windows overlap by a quarter of their offsets, up to this number.
+/// Windows overlap by a quarter of their offsets, at least by one and at most by this number.
 const OVERLAP_OFFSETS_MAX: i64 = 16;
 const WINDOW_BYTES_MAX: i64 = 4 << 20;
 /// The offsets of the first windows of all partitions together, in a search with a key or a filter.
