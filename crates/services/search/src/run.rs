@@ -288,8 +288,12 @@ impl Turn<'_> {
         let Window { partition, offsets, .. } = window.clone();
         let clock = &self.searches.host.clock;
         let (reached, bytes, began) = (fetched.reached, fetched.bytes, clock.monotonic());
-        // Without the newest part of a window, the plan can use only the timestamps.
-        let is_short = window.is_backwards && (offsets.start + 1..offsets.end).contains(&reached);
+        // Without the newest part of a window, the plan can use only the timestamps, and only for a window that begins behind them.
+        let retry = window.retry_offsets(reached);
+        if retry.as_ref().is_some_and(|retry| retry.start > reached) {
+            return (Searched { reached, bytes, ..Searched::default() }, None);
+        }
+        let is_short = retry.is_some();
         let window = Window { hits_start: if is_short { offsets.end } else { window.hits_start }, ..window.clone() };
         let now_ms = clock.wall().0;
         let work = move |pass: &mut Pass<'_>| (pass.search(&window, fetched.clone(), now_ms), pass.remark.take());

@@ -102,12 +102,7 @@ impl Pass<'_> {
     fn search_batch(&mut self, window: &Window, batch: &Batch, now_ms: i64, searched: &mut Searched) {
         let mut taken = VecDeque::new();
         for record in batch.records().take_while(|record| record.offset < window.offsets.end).map(RawRecord::from) {
-            let merge_time = searched.time_max.map_or(record.timestamp, |time| time.max(record.timestamp));
-            searched.time_max = searched.time_max.max(Some(record.timestamp).filter(|time| *time <= now_ms));
-            // A window of large records overlaps by one, which may be old. An edge that is too high costs only a read.
-            if record.offset <= window.hits_start || !window.is_backwards || searched.edge.is_none() {
-                searched.edge = Some(merge_time);
-            }
+            let merge_time = searched.note_time(window, record.offset, record.timestamp, now_ms);
             if record.offset >= window.hits_start && self.takes(&record) {
                 taken.push_back((record, merge_time));
             }

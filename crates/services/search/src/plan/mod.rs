@@ -101,6 +101,28 @@ pub(super) struct Searched {
     pub(super) is_slow: bool,
 }
 
+impl Window {
+    /// Returns the offsets of the window that follows in a search backwards, if the fetch of this one has ended early at `reached`.
+    pub(super) fn retry_offsets(&self, reached: i64) -> Option<Range<i64>> {
+        let Range { start, end } = self.offsets;
+        let is_short = self.is_backwards && (start + 1..end).contains(&reached);
+        is_short.then(|| reached.max(end - (reached - start).max((end - start) / GROWTH))..end)
+    }
+}
+
+impl Searched {
+    /// Takes in the timestamp of the window's next record, and returns the time by which that record is merged.
+    pub(super) fn note_time(&mut self, window: &Window, offset: i64, timestamp: i64, now_ms: i64) -> i64 {
+        let merge_time = self.time_max.map_or(timestamp, |time| time.max(timestamp));
+        self.time_max = self.time_max.max(Some(timestamp).filter(|time| *time <= now_ms));
+        // A window of large records overlaps by one, which may be old. An edge that is too high costs only a read.
+        if offset <= window.hits_start || !window.is_backwards || self.edge.is_none() {
+            self.edge = Some(merge_time);
+        }
+        merge_time
+    }
+}
+
 impl Plan {
     /// Begins a search backwards.
     pub(super) fn backwards(spans: Cursor, hits_max: usize) -> Plan {
@@ -194,11 +216,10 @@ impl Plan {
         let Range { start, end } = window.offsets;
         assert!(searched.reached > start, "each fetch must pass an offset, or the search would never end");
         partition.adapt(window, &searched);
-        if self.is_backwards && searched.reached < end {
+        if let Some(retry) = window.retry_offsets(searched.reached) {
             // The newest part of the window is missing, so its hits cannot be shown yet.
-            partition.window = (end - searched.reached).min((searched.reached - start).max((end - start) / GROWTH));
-            let is_adjacent = end - partition.window == searched.reached;
-            partition.time_before = is_adjacent.then(|| searched.time_max.unwrap_or(i64::MIN));
+            partition.window = retry.end - retry.start;
+            partition.time_before = (retry.start == searched.reached).then(|| searched.time_max.unwrap_or(i64::MIN));
             return;
         }
         partition.time_before = None;

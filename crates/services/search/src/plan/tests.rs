@@ -6,47 +6,31 @@ use proptest::prelude::{any, prop, proptest};
 /// For each offset of each partition: None for a gap, or whether its record is a hit.
 type Logs = Vec<Vec<Option<bool>>>;
 
-fn hit(partition: i32, offset: i64) -> Hit {
+fn hit(partition: i32, offset: i64, timestamp: i64) -> Hit {
     let null =
         Shown { body: Body::Null, format: String::new(), has_schema: false, size: 0, remark: None, record_type: None };
-    let timestamp = offset * i64::from(partition + 1);
     Hit { partition, offset, timestamp, key: null.clone(), value: null, headers: Vec::new() }
 }
 
-/// A broker whose fetches end at each multiple of `segment`, and a matcher.
-fn read(logs: &Logs, window: &Window, segment: i64) -> Searched {
-    let reached = (window.offsets.start / segment + 1) * segment;
-    let log = &logs[window.partition as usize];
-    let mut offsets: Vec<i64> =
-        window.offsets.clone().filter(|at| *at < reached && log[*at as usize].is_some()).collect();
-    if window.is_backwards {
-        offsets.reverse();
-    }
-    let edge = offsets.iter().find(|at| **at <= window.hits_start).or(offsets.last());
-    let edge = edge.map(|at| hit(window.partition, *at).timestamp);
-    offsets.retain(|at| *at >= window.hits_start && log[*at as usize] == Some(true));
-    let is_cut = offsets.len() > window.hits_max;
-    offsets.truncate(window.hits_max);
-    offsets.sort_unstable();
-    let hits = offsets.into_iter().map(|at| hit(window.partition, at));
-    let hits = hits.map(|hit| PendingHit { merge_time: hit.timestamp, hit }).collect();
-    Searched { reached, bytes: 1000, hits, is_cut, edge, ..Searched::default() }
-}
-
-/// Like [`read`], for a search backwards in which each offset has a hit with the time that `time_of` gives.
-fn read_times(window: &Window, segment: i64, time_of: impl Fn(i64) -> i64) -> Searched {
+/// A broker whose fetches end at each multiple of `segment`, and a matcher. `time_of` gives the timestamp of an offset.
+fn read(log: &[Option<bool>], window: &Window, segment: i64, time_of: impl Fn(i64) -> i64) -> Searched {
     let reached = (window.offsets.start / segment + 1) * segment;
     let mut searched = Searched { reached, bytes: 1000, time_max: window.time_before, ..Searched::default() };
     for offset in window.offsets.start..window.offsets.end.min(reached) {
-        searched.time_max = searched.time_max.max(Some(time_of(offset)));
-        if offset <= window.hits_start {
-            searched.edge = searched.time_max;
-        }
-        if offset >= window.hits_start {
-            let merge_time = searched.time_max.unwrap();
-            searched.hits.push_back(PendingHit { hit: hit(window.partition, offset), merge_time });
+        let Some(is_hit) = log[offset as usize] else { continue };
+        let merge_time = searched.note_time(window, offset, time_of(offset), i64::MAX);
+        if is_hit && offset >= window.hits_start {
+            let hit = hit(window.partition, offset, time_of(offset));
+            searched.hits.push_back(PendingHit { hit, merge_time });
         }
     }
+    let surplus = searched.hits.len().saturating_sub(window.hits_max);
+    searched.is_cut = surplus > 0;
+    searched.hits.drain(if window.is_backwards {
+        0..surplus
+    } else {
+        searched.hits.len() - surplus..searched.hits.len()
+    });
     searched
 }
 
@@ -59,7 +43,8 @@ fn search(logs: &Logs, is_backwards: bool, segment: i64, (hits_max, windows_max)
         let mut plan = if is_backwards { Plan::backwards(spans, hits_max) } else { Plan::forwards(spans, hits_max) };
         let mut windows = 0;
         while let Some(window) = plan.next_window().filter(|_| windows < windows_max) {
-            let searched = read(logs, &window, segment);
+            let time_of = |offset| offset * i64::from(window.partition + 1);
+            let searched = read(&logs[window.partition as usize], &window, segment, time_of);
             windows += usize::from(!is_backwards || searched.reached >= window.offsets.end);
             plan.take(&window, searched);
         }
@@ -110,7 +95,7 @@ fn one_old_record_hides_no_newer_one_wherever_fetches_end() {
             };
             let mut plan = Plan::backwards(Cursor(vec![(0, 0..100), (1, 0..100)]), 25);
             while let Some(window) = plan.next_window() {
-                let searched = read_times(&window, segment, |offset| time_of(window.partition, offset));
+                let searched = read(&[Some(true); 100], &window, segment, |offset| time_of(window.partition, offset));
                 plan.take(&window, Searched { is_slow, ..searched });
             }
 
