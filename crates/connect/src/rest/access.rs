@@ -4,8 +4,8 @@ use crate::herd::{Failing, Outcome};
 use crate::options::Options;
 use ottla_host::{CollectTree, Host};
 use ottla_java::pattern::Pattern;
-use ottla_net::http::HeaderMap;
-use ottla_net::http::header::{HeaderName, HeaderValue};
+use ottla_net::http::header::HeaderName;
+use ottla_net::http::{HeaderMap, header_value};
 use ottla_web::{ALLOWED_HOSTS, Access, Credentials, KAFKA_LOGINS, NODE_SECRET, Origins, Passwords, Sites};
 
 const REALM: &str = "KafkaConnect";
@@ -66,8 +66,7 @@ fn parse_headers(rules: &str) -> Option<HeaderMap> {
     for rule in rules.map(|rule| rule.trim().trim_matches('"').trim()).filter(|rule| !rule.is_empty()) {
         let (action, header) = rule.split_once(' ')?;
         let (name, value) = header.split_once(':')?;
-        let (name, value): (HeaderName, _) =
-            (name.trim().parse().ok()?, HeaderValue::from_bytes(value.trim().as_bytes()).ok()?);
+        let (name, value): (HeaderName, _) = (name.trim().parse().ok()?, header_value(value.trim()).ok()?);
         match action.to_lowercase().as_str() {
             "set" => drop(headers.insert(name, value)),
             "add" => drop(headers.append(name, value)),

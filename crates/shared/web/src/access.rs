@@ -8,8 +8,8 @@ use ottla_auth::audit::Actor;
 use ottla_client::Admin;
 use ottla_host::Host;
 use ottla_host::setting::{Kind, Setting};
-use ottla_net::http::header::{AUTHORIZATION, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
-use ottla_net::http::{Head, Peer, Response, StatusCode};
+use ottla_net::http::header::{AUTHORIZATION, RETRY_AFTER, WWW_AUTHENTICATE};
+use ottla_net::http::{Head, Peer, Response, StatusCode, header_value};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
@@ -194,7 +194,7 @@ pub fn challenge(realm: &str, mut response: Response) -> Response {
         StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => (RETRY_AFTER, "1".to_owned()),
         _ => return response,
     };
-    response.headers_mut().extend(HeaderValue::from_bytes(value.as_bytes()).ok().map(|value| (name, value)));
+    response.headers_mut().extend(header_value(&value).ok().map(|value| (name, value)));
     response
 }
 

@@ -6,8 +6,8 @@
 use crate::audit::{FORWARDED_FOR, address_of};
 use crate::login::LoginRequirement;
 use ottla_java::pattern::Pattern;
-use ottla_net::http::header::{self, HeaderName, HeaderValue};
-use ottla_net::http::{Head, HeaderMap, Method, Peer, Request, host_of, serves_host};
+use ottla_net::http::header::{self, HeaderName};
+use ottla_net::http::{Head, HeaderMap, Method, Peer, Request, header_value, host_of, serves_host};
 
 const FETCH_SITE: &str = "sec-fetch-site";
 
@@ -92,9 +92,7 @@ impl Sites {
     #[must_use]
     pub fn cors_headers(&self, head: &Head) -> HeaderMap {
         let mut headers = HeaderMap::new();
-        let mut set = |name: HeaderName, text: &str| {
-            headers.extend(HeaderValue::from_bytes(text.as_bytes()).ok().map(|value| (name, value)))
-        };
+        let mut set = |name: HeaderName, text: &str| headers.extend(header_value(text).ok().map(|value| (name, value)));
         set(header::VARY, "Origin");
         if let Some(origin) = self.allowed(&head.headers) {
             let methods = if self.methods.is_empty() { "GET,POST,HEAD" } else { &self.methods };

@@ -2,7 +2,7 @@
 
 use super::{Age, Found, Port};
 use ottla_net::http::header::{HeaderValue, LOCATION, RETRY_AFTER};
-use ottla_net::http::{Response, StatusCode, response, unescape};
+use ottla_net::http::{Response, StatusCode, header_value, response, unescape};
 use parking_lot::Mutex;
 use std::sync::Arc;
 
@@ -55,21 +55,19 @@ impl Port {
         let answer = slot.lock().take();
         match answer {
             Some(Found::Page(rows)) => response(StatusCode::OK, "application/json", rows),
-            Some(Found::Elsewhere(server)) => {
-                match HeaderValue::from_bytes(format!("http://{server}{address}").as_bytes()) {
-                    Ok(location) => {
-                        let mut moved =
-                            response(StatusCode::TEMPORARY_REDIRECT, "text/plain", "another instance has the key\n");
-                        moved.headers_mut().insert(LOCATION, location);
-                        moved
-                    }
-                    Err(_) => response(
-                        StatusCode::BAD_GATEWAY,
-                        "text/plain",
-                        "application.server of another instance is no address\n",
-                    ),
+            Some(Found::Elsewhere(server)) => match header_value(&format!("http://{server}{address}")) {
+                Ok(location) => {
+                    let mut moved =
+                        response(StatusCode::TEMPORARY_REDIRECT, "text/plain", "another instance has the key\n");
+                    moved.headers_mut().insert(LOCATION, location);
+                    moved
                 }
-            }
+                Err(_) => response(
+                    StatusCode::BAD_GATEWAY,
+                    "text/plain",
+                    "application.server of another instance is no address\n",
+                ),
+            },
             Some(Found::Unnamed) => response(
                 StatusCode::NOT_FOUND,
                 "text/plain",

@@ -4,7 +4,7 @@ use super::keys::{Issued, KeyError, Keys, Role, element, read_file};
 use super::process;
 use super::signature::{Scope, sha256};
 use ottla_host::Host;
-use ottla_net::http::{HttpEndpoint, Method, Proxy, escape, request};
+use ottla_net::http::{HttpEndpoint, Method, Proxy, escape, header_value, request};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -129,7 +129,7 @@ impl Services {
         for (name, value) in headers {
             request
                 .headers_mut()
-                .insert(*name, value.parse().map_err(|_| failed("its token has a control character"))?);
+                .insert(*name, header_value(value).map_err(|_| failed("its token has a control character"))?);
         }
         let response = endpoint.call(&self.host, request, TIMEOUT).await.map_err(|error| failed(&error.to_string()))?;
         let text = String::from_utf8_lossy(response.body());

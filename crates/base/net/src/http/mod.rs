@@ -18,7 +18,7 @@ mod throttle;
 pub use endpoint::{EndpointError, HttpEndpoint, HttpError};
 pub use hyper::http::Extensions;
 pub use hyper::{HeaderMap, Method, StatusCode, header};
-pub use message::{Head, Request, Response, basic, empty, request, response};
+pub use message::{Head, Request, Response, basic, bearer, empty, header_value, request, response};
 pub use names::{ALLOWED_HOSTS, host_of, serves_host};
 pub use nodes::{Failover, Nodes, NodesError};
 pub use origin::Origin;

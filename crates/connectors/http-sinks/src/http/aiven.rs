@@ -10,9 +10,10 @@ use super::template::Template;
 use crate::client::{Secrets, Timeouts, Transport, settings_with_tls};
 use crate::delivery::Warnings;
 use crate::json::Decimals;
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
 use hyper::{HeaderMap, Method};
 use ottla_connector::{About, Done, Fault, Kind, Properties, Setting, Valid};
+use ottla_net::http::header_value;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -124,7 +125,7 @@ impl Aiven {
     fn headers(&self) -> Done<HeaderMap> {
         let value = |setting: &str, text: &str| {
             let wrong = || Fault::Stuck(format!("{setting} must have a text without control characters"));
-            HeaderValue::from_bytes(text.as_bytes()).ok().filter(|value| !value.is_empty()).ok_or_else(wrong)
+            header_value(text).ok().filter(|value| !value.is_empty()).ok_or_else(wrong)
         };
         let mut headers = headers::parse("http.headers.additional", self.headers.iter().map(String::as_str))?;
         if let Some(content_type) = &self.content_type {

@@ -5,7 +5,7 @@ use hyper::header::{HeaderName, HeaderValue};
 use ottla_connector::convert::{Converter, SIMPLE_HEADER};
 use ottla_connector::data::BadRecord;
 use ottla_connector::{Done, Fault, Properties, Record};
-use ottla_net::http::escape;
+use ottla_net::http::{escape, header_value};
 
 /// Servers accept about this many.
 const HEADERS_MAX: usize = 100;
@@ -33,9 +33,8 @@ const RESERVED: [&str; 13] = [
 pub(super) fn parse<'a>(setting: &str, items: impl Iterator<Item = &'a str>) -> Done<HeaderMap> {
     let mut headers = HeaderMap::new();
     for (item, number) in items.filter(|item| !item.trim().is_empty()).zip(1..) {
-        // Only the constructor from bytes takes letters outside of ASCII.
         let header = item.split_once(':').and_then(|(name, value)| {
-            Some((HeaderName::try_from(name.trim()).ok()?, HeaderValue::from_bytes(value.trim().as_bytes()).ok()?))
+            Some((HeaderName::try_from(name.trim()).ok()?, header_value(value.trim()).ok()?))
         });
         let wrong = |why: &str| Fault::Stuck(format!("{setting} cannot be used, because its item {number} {why}"));
         let (name, value) = header.ok_or_else(|| wrong("is not Name:value"))?;

@@ -7,6 +7,7 @@ use hyper::header::{CONTENT_TYPE, HeaderValue};
 use ottla_auth::oauth::{IssuedToken, TokenRequest};
 use ottla_connector::{Done, Fault, host};
 use ottla_host::Monotonic;
+use ottla_net::http::bearer;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -120,8 +121,7 @@ impl Login {
 
     fn token(&self, reply: &Reply) -> Option<Token> {
         let issued = IssuedToken::read(&reply.body, &self.token_field)?;
-        let mut header = HeaderValue::from_bytes(format!("Bearer {}", issued.token.reveal()).as_bytes()).ok()?;
-        header.set_sensitive(true);
+        let header = bearer(issued.token.reveal()).ok()?;
         let lifetime = issued.lifetime.unwrap_or(LIFETIME_MAX).min(LIFETIME_MAX);
         Some(Token { header, renew_at: host().clock.monotonic() + lifetime / 10 * 9 })
     }

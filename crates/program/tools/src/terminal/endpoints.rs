@@ -5,8 +5,7 @@ use crate::clients::inherited::{OF_CONNECT, OF_REGISTRY};
 use crate::clients::registry::{LOCAL_URL, URL};
 use crate::connection::{Bootstrap, Properties, named_brokers};
 use crate::failure::{Failure, While};
-use ottla_net::http::header::HeaderValue;
-use ottla_net::http::{Nodes, basic};
+use ottla_net::http::{Nodes, basic, bearer};
 use ottla_schema::client::RULES_DISABLED;
 
 /// The first node of `ottla` without a command, which has its registry at [`LOCAL_URL`].
@@ -81,10 +80,7 @@ pub(super) fn connect_nodes(settings: &Properties) -> Result<Nodes, Failure> {
                 || Failure::new(format!("{CONNECT_PREFIX}basic.auth.user.info must have the form user:password"));
             Some(login.split_once(':').map(|(user, password)| basic(user, password)).ok_or_else(wrong)?)
         }
-        (None, Some(token)) => Some(
-            HeaderValue::from_bytes(format!("Bearer {token}").as_bytes())
-                .during(|| format!("use {CONNECT_PREFIX}bearer.auth.token"))?,
-        ),
+        (None, Some(token)) => Some(bearer(&token).during(|| format!("use {CONNECT_PREFIX}bearer.auth.token"))?),
         (None, None) => None,
     };
     let mut nodes = Nodes::default();

@@ -1,7 +1,7 @@
 //! The console's cookies, and the address at which the browser sees the console.
 
 use ottla_net::http::header::{COOKIE, HOST, HeaderValue};
-use ottla_net::http::{Peer, Request};
+use ottla_net::http::{Peer, Request, header_value};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ impl<'r> Cookie<'r> {
         let age = age_max.map(|age| format!("; Max-Age={}", age.as_secs())).unwrap_or_default();
         // With Lax, a link in a chat opens its page. The check of Origin stops the forms of other sites.
         let text = format!("{}={value}; Path={}; HttpOnly; SameSite=Lax{secure}{age}", self.name, path(self.request));
-        HeaderValue::from_bytes(text.as_bytes()).expect("names of clusters and escaped values fit into a header")
+        header_value(&text).expect("names of clusters and escaped values fit into a header")
     }
 }
 

@@ -9,7 +9,9 @@ use crate::parts::{PageAddress, name_of_segment};
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Route};
 use ottla_host::Host;
 use ottla_net::http::header::{self, HeaderName, HeaderValue};
-use ottla_net::http::{Handler, Head, HeaderMap, Method, Query, Request, Response, StatusCode, escape, response};
+use ottla_net::http::{
+    Handler, Head, HeaderMap, Method, Query, Request, Response, StatusCode, escape, header_value, response,
+};
 use ottla_web::audit::{self, Object};
 use ottla_web::{NoRoute, Routes};
 use std::sync::Arc;
@@ -262,6 +264,6 @@ fn redirect(to: &str) -> Response {
 }
 
 fn with(mut response: Response, name: HeaderName, value: &str) -> Response {
-    response.headers_mut().extend(HeaderValue::from_bytes(value.as_bytes()).ok().map(|value| (name, value)));
+    response.headers_mut().extend(header_value(value).ok().map(|value| (name, value)));
     response
 }

@@ -14,7 +14,7 @@ use commit::{requirements, updates};
 use ottla_host::Host;
 use ottla_host::setting::{Fault, Kind, Setting};
 use ottla_net::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
-use ottla_net::http::{HeaderMap, HttpEndpoint, Method, Response, StatusCode, request};
+use ottla_net::http::{HeaderMap, HttpEndpoint, Method, Response, StatusCode, bearer, header_value, request};
 use ottla_objects::StoreSettings;
 use ottla_objects::s3::{S3Config, Signer};
 use parking_lot::Mutex;
@@ -121,7 +121,7 @@ fn headers(given: &Properties) -> Result<HeaderMap, Fault> {
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     for (setting, value) in given {
         let Some(name) = setting.strip_prefix(RestSettings::HEADER_PREFIX) else { continue };
-        let header = HeaderName::try_from(name).ok().zip(HeaderValue::from_bytes(value.as_bytes()).ok());
+        let header = HeaderName::try_from(name).ok().zip(header_value(value).ok());
         let (name, value) = header.ok_or_else(|| Fault(format!("{setting} is no header of HTTP")))?;
         headers.insert(name, value);
     }
@@ -260,12 +260,7 @@ impl RestCatalog {
         body: &Json,
     ) -> Result<Response, TableError> {
         let mut headers = link.headers.clone();
-        headers.extend(
-            HeaderValue::from_bytes(format!("Bearer {token}").as_bytes())
-                .ok()
-                .filter(|_| !token.is_empty())
-                .map(|value| (AUTHORIZATION, value)),
-        );
+        headers.extend(bearer(token).ok().filter(|_| !token.is_empty()).map(|value| (AUTHORIZATION, value)));
         let body = if body.is_null() { String::new() } else { body.to_string() };
         self.exchange(&link.endpoint, &link.settings.uri, request(method, target, body), headers).await
     }

@@ -4,7 +4,7 @@ use super::settings::ClientSettings;
 use ottla_host::Host;
 use ottla_host::setting::Fault;
 use ottla_net::http::header::{ACCEPT, CONTENT_TYPE, HeaderValue};
-use ottla_net::http::{Failover, Method, Nodes, NodesError, Response, StatusCode, basic, request, unescape};
+use ottla_net::http::{Failover, Method, Nodes, NodesError, Response, StatusCode, basic, bearer, request, unescape};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
@@ -97,8 +97,7 @@ fn authorization(settings: &ClientSettings, in_url: &str) -> Result<Option<Heade
     let in_url = unescape(in_url).and_then(|bytes| String::from_utf8(bytes).ok());
     let login =
         [&settings.login, &settings.old_login, &in_url].into_iter().find_map(|text| text.as_ref()?.split_once(':'));
-    let token =
-        settings.token.as_ref().map(|token| HeaderValue::from_bytes(format!("Bearer {token}").as_bytes())).transpose();
+    let token = settings.token.as_deref().map(bearer).transpose();
     let token = token.map_err(|_| Fault("bearer.auth.token has characters that a header cannot hold".to_owned()))?;
     Ok(login.map(|(user, password)| basic(user, password)).or(token))
 }

@@ -11,7 +11,7 @@ use ottla_auth::oauth::TokenRequest;
 use ottla_host::net::is_loopback;
 use ottla_host::{Host, Monotonic, WallClock};
 use ottla_net::http::header::AUTHORIZATION;
-use ottla_net::http::{HttpEndpoint, HttpError, Request, Response, escape, host_of};
+use ottla_net::http::{HttpEndpoint, HttpError, Request, Response, bearer, escape, host_of};
 use ottla_wire::sasl::Secret;
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
@@ -190,7 +190,7 @@ impl Provider {
         }
         let Some(url) = &self.description(host).await?.user_info else { return Ok(None) };
         let mut request = Request::default();
-        let header = format!("Bearer {token}").parse().map_err(|_| refused(&"the access token is no text"))?;
+        let header = bearer(token).map_err(|_| refused(&"the access token is no text"))?;
         request.headers_mut().insert(AUTHORIZATION, header);
         let endpoint = self.endpoint(url).map_err(|error| down(&error))?;
         let body = endpoint.send(host, request).await.map_err(|error| no_user_info(&error, token))?;

@@ -6,8 +6,8 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use ottla_host::real::Runtime;
 use ottla_host::{Backoff, Host};
-use ottla_net::http::header::{AUTHORIZATION, HeaderValue};
-use ottla_net::http::{HttpEndpoint, Method, Origin, Response, StatusCode, request};
+use ottla_net::http::header::AUTHORIZATION;
+use ottla_net::http::{HttpEndpoint, Method, Origin, Response, StatusCode, bearer, request};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -91,8 +91,8 @@ impl Object {
         let path = format!("/api/v1/namespaces/{}/{resource}/{}", self.namespace, self.name);
         let mut get =
             request(Method::GET, &path, "").ok_or_else(|| Failure::new(format!("{path} is no valid path")))?;
-        let bearer = HeaderValue::try_from(format!("Bearer {}", of_account("token")?));
-        get.headers_mut().insert(AUTHORIZATION, bearer.during(|| format!("read {ACCOUNT}/token"))?);
+        let login = bearer(&of_account("token")?);
+        get.headers_mut().insert(AUTHORIZATION, login.during(|| format!("read {ACCOUNT}/token"))?);
         let is_busy = |status: StatusCode| status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
         for attempt in 1..=ATTEMPTS_MAX {
             let reason = match server.call(host, get.clone(), REQUEST_MAX).await {

@@ -4,8 +4,8 @@ use super::{layout, one, source};
 use crate::parts::PageAddress;
 use crate::visit::{Answer, Outcome, PageContext, Problem};
 use ottla_client::data::Part;
-use ottla_net::http::header::{CONTENT_DISPOSITION, HeaderValue};
-use ottla_net::http::{Sink, StatusCode, escape, streamed};
+use ottla_net::http::header::CONTENT_DISPOSITION;
+use ottla_net::http::{Sink, StatusCode, escape, header_value, streamed};
 use ottla_search::display::{Hit, may_have_secrets};
 use ottla_search::sheet::RecordWriter;
 use ottla_search::{Found, Limits, Query};
@@ -74,9 +74,7 @@ pub(super) async fn hits(cx: &PageContext) -> Outcome {
             found = Box::pin(searches.find(&client, &query, PART)).await.map_err(io::Error::other)?;
         }
     });
-    response
-        .headers_mut()
-        .extend(HeaderValue::from_bytes(name.as_bytes()).ok().map(|name| (CONTENT_DISPOSITION, name)));
+    response.headers_mut().extend(header_value(&name).ok().map(|name| (CONTENT_DISPOSITION, name)));
     Ok(Answer::Raw(response))
 }
 

@@ -8,7 +8,7 @@ use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext};
 use maud::html;
 use ottla_net::http::header::{HeaderValue, LOCATION, REFERRER_POLICY, SET_COOKIE};
-use ottla_net::http::{Response, StatusCode, escape, response, unescape};
+use ottla_net::http::{Response, StatusCode, escape, header_value, response, unescape};
 use ottla_web::login::{self, LoginError, LoginRequirement, random_text};
 use ottla_wire::sasl::Secret;
 use std::sync::Arc;
@@ -93,7 +93,7 @@ fn destination(place: &PageAddress, next: &str) -> String {
 
 fn redirect(to: &str, cookie: HeaderValue) -> Response {
     let mut response = response(StatusCode::SEE_OTHER, "text/plain", "");
-    response.headers_mut().extend(HeaderValue::from_bytes(to.as_bytes()).ok().map(|to| (LOCATION, to)));
+    response.headers_mut().extend(header_value(to).ok().map(|to| (LOCATION, to)));
     response.headers_mut().append(SET_COOKIE, cookie);
     response
 }
