@@ -42,6 +42,12 @@ def old_record_at_the_end_of_a_fetch_does_not_hide_those_before_it(user: User) -
         equal([value["n"] for value in user.values(f"large-{old} --last 12")], times)
 
 
+def newest_records_may_exceed_the_memory_of_a_search(user: User) -> None:
+    times = list(range(1000, 1030))
+    _write_times(user, "heavy", list(range(8)), times, size=900_000)
+    equal([value["n"] for value in user.values("heavy --last 28")], times[2:])
+
+
 def record_from_the_future_does_not_hide_other_partitions(user: User) -> None:
     _write_times(user, "early", [1, int(time.time() * 1000) + 1_800_000 - START_MS, 2, 3], [4, 5])
     equal(user.values("early --last 2"), [{"n": 4}, {"n": 5}])
@@ -118,4 +124,5 @@ CHECKS = [options_select_records_in_the_order_of_time, copy_has_the_same_bytes, 
           follower_reads_a_new_partition, records_that_vanish_meanwhile_fail_the_export, csv_keeps_numbers_and_texts_apart,
           several_topics_name_their_records, old_record_at_its_end_does_not_hide_a_partition,
           old_record_at_any_offset_does_not_hide_those_before_it, old_record_at_the_end_of_a_fetch_does_not_hide_those_before_it,
+          newest_records_may_exceed_the_memory_of_a_search,
           record_from_the_future_does_not_hide_other_partitions]

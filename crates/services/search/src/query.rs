@@ -35,6 +35,8 @@ pub struct Query {
     pub is_committed: bool,
     /// Whether records that only tiered storage has are left out, unless `start` names a time or an offset.
     pub stays_local: bool,
+    /// Whether a search that runs out of time leaves a hit in its rest if other partitions may have hits that come before it.
+    pub keeps_order: bool,
     /// What an earlier search has left.
     pub rest: Option<Cursor>,
     /// The ends that an earlier search has seen. Only later records are searched.
@@ -80,6 +82,7 @@ impl Query {
         Ok(Query {
             key_schema: None,
             value_schema: None,
+            keeps_order: false,
             topic: topic.to_owned(),
             start: start(&text("from"), text("at").trim())?,
             partition: given("partition").map(partition).transpose()?,

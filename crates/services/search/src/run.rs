@@ -258,6 +258,9 @@ impl Turn<'_> {
         while let Some(window) = plan.next_window() {
             let now = self.searches.host.clock.monotonic();
             if now >= deadline + OVERTIME || now >= deadline && plan.has_seen_all_partitions() {
+                if !query.keeps_order {
+                    plan.merge_waiting_hits();
+                }
                 break;
             }
             let (place, range) = range_of(&window);
@@ -288,19 +291,13 @@ impl Turn<'_> {
         let Window { partition, offsets, .. } = window.clone();
         let clock = &self.searches.host.clock;
         let (reached, bytes, began) = (fetched.reached, fetched.bytes, clock.monotonic());
-        // Without the newest part of a window, the plan can use only the timestamps, and only for a window that begins behind them.
-        let retry = window.retry_offsets(reached);
-        if retry.as_ref().is_some_and(|retry| retry.start > reached) {
+        if window.lacks_newest_part(reached) {
             return (Searched { reached, bytes, ..Searched::default() }, None);
         }
-        let is_short = retry.is_some();
-        let window = Window { hits_start: if is_short { offsets.end } else { window.hits_start }, ..window.clone() };
+        let window = window.clone();
         let now_ms = clock.wall().0;
         let work = move |pass: &mut Pass<'_>| (pass.search(&window, fetched.clone(), now_ms), pass.remark.take());
         let (mut searched, mut remark) = self.pass(matcher, work).await.unwrap_or_default();
-        if is_short {
-            return (Searched { reached, bytes, time_max: searched.time_max, ..Searched::default() }, None);
-        }
         if searched.reached <= offsets.start {
             let (first, last) = (offsets.start, offsets.end - 1);
             remark = Some(format!("Offsets {first} to {last} of partition {partition} cannot be read now."));

@@ -84,8 +84,7 @@ impl Pass<'_> {
     /// Searches a window.
     pub(super) fn search(&mut self, window: &Window, fetched: RangeRecords, now_ms: i64) -> Searched {
         let bytes = fetched.bytes.saturating_sub(fetched.surplus_bytes);
-        let mut searched =
-            Searched { reached: fetched.reached, bytes, time_max: window.time_before, ..Searched::default() };
+        let mut searched = Searched { reached: fetched.reached, bytes, ..Searched::default() };
         for batch in fetched {
             match batch {
                 Ok(batch) => self.search_batch(window, &batch, now_ms, &mut searched),
@@ -103,7 +102,7 @@ impl Pass<'_> {
         let mut taken = VecDeque::new();
         for record in batch.records().take_while(|record| record.offset < window.offsets.end).map(RawRecord::from) {
             let merge_time = searched.note_time(window, record.offset, record.timestamp, now_ms);
-            if record.offset >= window.hits_start && self.takes(&record) {
+            if self.takes(&record) {
                 taken.push_back((record, merge_time));
             }
         }

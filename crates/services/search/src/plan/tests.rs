@@ -1,10 +1,34 @@
 use super::{PendingHit, Plan, Searched, Window};
 use crate::Cursor;
 use crate::display::{Body, Hit, Shown};
-use proptest::prelude::{any, prop, proptest};
+use proptest::prelude::{Strategy, any, prop, proptest};
 
-/// For each offset of each partition: None for a gap, or whether its record is a hit.
-type Logs = Vec<Vec<Option<bool>>>;
+/// For each offset: None for a gap, or its record.
+type Log = Vec<Option<StoredRecord>>;
+
+#[derive(Clone, Copy, Debug)]
+struct StoredRecord {
+    timestamp: i64,
+    is_hit: bool,
+}
+
+/// A broker with a matcher.
+#[derive(Debug)]
+struct ModelTopic {
+    logs: Vec<Log>,
+    /// Fetches end at each multiple of this offset.
+    segment: i64,
+    /// How many hits fit into the memory of a search.
+    hits_in_memory: usize,
+    is_slow: bool,
+}
+
+/// What a run does when it has had its windows, as a search does at the end of its time.
+#[derive(Clone, Copy)]
+enum AtTimeLimit {
+    KeepOrder,
+    MergeWaitingHits,
+}
 
 fn hit(partition: i32, offset: i64, timestamp: i64) -> Hit {
     let null =
@@ -12,74 +36,147 @@ fn hit(partition: i32, offset: i64, timestamp: i64) -> Hit {
     Hit { partition, offset, timestamp, key: null.clone(), value: null, headers: Vec::new() }
 }
 
-/// A broker whose fetches end at each multiple of `segment`, and a matcher. `time_of` gives the timestamp of an offset.
-fn read(log: &[Option<bool>], window: &Window, segment: i64, time_of: impl Fn(i64) -> i64) -> Searched {
-    let reached = (window.offsets.start / segment + 1) * segment;
-    let mut searched = Searched { reached, bytes: 1000, time_max: window.time_before, ..Searched::default() };
-    for offset in window.offsets.start..window.offsets.end.min(reached) {
-        let Some(is_hit) = log[offset as usize] else { continue };
-        let merge_time = searched.note_time(window, offset, time_of(offset), i64::MAX);
-        if is_hit && offset >= window.hits_start {
-            let hit = hit(window.partition, offset, time_of(offset));
-            searched.hits.push_back(PendingHit { hit, merge_time });
+impl ModelTopic {
+    fn read(&self, window: &Window) -> Searched {
+        let reached = (window.offsets.start / self.segment + 1) * self.segment;
+        let mut searched = Searched { reached, bytes: 1000, is_slow: self.is_slow, ..Searched::default() };
+        let mut hits = Vec::new();
+        for offset in window.offsets.start..window.offsets.end.min(reached) {
+            let Some(record) = self.logs[window.partition as usize][offset as usize] else { continue };
+            let merge_time = searched.note_time(window, offset, record.timestamp, i64::MAX);
+            hits.extend(record.is_hit.then_some((offset, record.timestamp, merge_time)));
         }
+        let kept = hits.len().min(window.hits_max).min(self.hits_in_memory);
+        searched.is_cut = kept < hits.len();
+        for &(offset, timestamp, merge_time) in
+            if window.is_backwards { &hits[hits.len() - kept..] } else { &hits[..kept] }
+        {
+            searched.hits.push_back(PendingHit { hit: hit(window.partition, offset, timestamp), merge_time });
+        }
+        searched
     }
-    let surplus = searched.hits.len().saturating_sub(window.hits_max);
-    searched.is_cut = surplus > 0;
-    searched.hits.drain(if window.is_backwards {
-        0..surplus
-    } else {
-        searched.hits.len() - surplus..searched.hits.len()
-    });
-    searched
+
+    /// Searches to the end in runs of at most `hits_max` hits, each stopped after `windows_max` windows that made progress.
+    /// Returns the partition and the offset of each hit.
+    fn search(
+        &self,
+        is_backwards: bool,
+        hits_max: usize,
+        mut windows_max: usize,
+        at_limit: AtTimeLimit,
+    ) -> Vec<(i32, i64)> {
+        let mut rest = Cursor((0..).zip(&self.logs).map(|(partition, log)| (partition, 0..log.len() as i64)).collect());
+        let mut all = Vec::new();
+        while !rest.is_empty() {
+            let spans = rest.to_string().parse().unwrap();
+            let mut plan =
+                if is_backwards { Plan::backwards(spans, hits_max) } else { Plan::forwards(spans, hits_max) };
+            plan.weight_max = self.hits_in_memory * hit(0, 0, 0).weight();
+            let mut windows = 0;
+            while let Some(window) = plan.next_window() {
+                if windows >= windows_max {
+                    if let AtTimeLimit::MergeWaitingHits = at_limit {
+                        plan.merge_waiting_hits();
+                    }
+                    break;
+                }
+                let searched = self.read(&window);
+                windows += usize::from(!window.lacks_newest_part(searched.reached));
+                plan.take(&window, searched);
+                assert!(plan.weight <= 3 * plan.weight_max);
+            }
+            let (hits, next) = plan.finish();
+            assert!(hits.len() <= hits_max);
+            all.extend(hits.iter().map(|hit| (hit.partition, hit.offset)));
+            if next == rest {
+                assert!(matches!(at_limit, AtTimeLimit::KeepOrder) && windows >= windows_max, "the search is stuck");
+                windows_max *= 2;
+            }
+            rest = next;
+        }
+        all
+    }
+
+    /// Returns all hits, oldest first. A record counts as written after those before it.
+    fn hits_by_time(&self) -> Vec<(i32, i64)> {
+        let mut hits = Vec::new();
+        for (partition, log) in (0..).zip(&self.logs) {
+            let mut time = i64::MIN;
+            for (offset, record) in (0..).zip(log).filter_map(|(offset, record)| Some((offset, (*record)?))) {
+                time = time.max(record.timestamp);
+                hits.extend(record.is_hit.then_some((time, partition, offset)));
+            }
+        }
+        hits.sort_unstable();
+        hits.into_iter().map(|(_, partition, offset)| (partition, offset)).collect()
+    }
+
+    /// Gives the chosen records an old timestamp, unless they are the first of their log or follow such a record.
+    fn with_old_records(mut self, is_chosen: &[bool]) -> ModelTopic {
+        for log in &mut self.logs {
+            let mut may_be_old = false;
+            for (record, is_chosen) in log.iter_mut().flatten().zip(is_chosen.iter().cycle()) {
+                record.timestamp = if may_be_old && *is_chosen { -1 } else { record.timestamp };
+                may_be_old = record.timestamp >= 0;
+            }
+        }
+        self
+    }
 }
 
-/// Searches to the end in runs of at most `hits_max` hits, each stopped after `windows_max` windows that made progress.
-fn search(logs: &Logs, is_backwards: bool, segment: i64, (hits_max, windows_max): (usize, usize)) -> Vec<Hit> {
-    let mut rest = Cursor((0..).zip(logs).map(|(partition, log)| (partition, 0..log.len() as i64)).collect());
-    let mut all = Vec::new();
-    while !rest.is_empty() {
-        let spans = rest.to_string().parse().unwrap();
-        let mut plan = if is_backwards { Plan::backwards(spans, hits_max) } else { Plan::forwards(spans, hits_max) };
-        let mut windows = 0;
-        while let Some(window) = plan.next_window().filter(|_| windows < windows_max) {
-            let time_of = |offset| offset * i64::from(window.partition + 1);
-            let searched = read(&logs[window.partition as usize], &window, segment, time_of);
-            windows += usize::from(!is_backwards || searched.reached >= window.offsets.end);
-            plan.take(&window, searched);
-        }
-        let hits;
-        (hits, rest) = plan.finish();
-        assert!(hits.len() <= hits_max);
-        all.extend(hits);
-    }
-    all
+/// Topics with short and long gaps. Times grow along each log at its own pace, and no two records have the same.
+fn topics() -> impl Strategy<Value = ModelTopic> {
+    let gap = prop::sample::select(vec![0, 0, 0, 0, 1, 1, 5, 40]);
+    let log = (prop::collection::vec((gap, any::<bool>()), 0..60), 0..300_i64, 1..4_i64);
+    let hits_in_memory = prop::sample::select(vec![1, 3, 16, 1000, 1000]);
+    (prop::collection::vec(log, 1..5), 1..200_i64, hits_in_memory, any::<bool>()).prop_map(
+        |(logs, segment, hits_in_memory, is_slow)| {
+            let logs = (0..).zip(logs).map(|(partition, (records, start, pace))| {
+                let offsets = (0..).zip(records).flat_map(|(number, (gap, is_hit))| {
+                    let record = StoredRecord { timestamp: (start + pace * number) * 10 + partition, is_hit };
+                    std::iter::once(Some(record)).chain(std::iter::repeat_n(None, gap))
+                });
+                offsets.collect()
+            });
+            ModelTopic { logs: logs.collect(), segment, hits_in_memory, is_slow }
+        },
+    )
 }
 
 proptest! {
     #[test]
     fn stopped_and_continued_search_finds_each_hit_once_in_the_order_of_its_partition(
-        logs in prop::collection::vec(prop::collection::vec(any::<Option<bool>>(), 0..120), 1..4),
-        is_backwards: bool, segment in 1..200_i64, limits in (1..30_usize, 1..6_usize),
+        topic in topics(), is_backwards: bool, hits_max in 1..30_usize, windows_max in 1..6_usize,
     ) {
-        let found = search(&logs, is_backwards, segment, limits);
-        for (partition, log) in (0..).zip(&logs) {
-            let mut expected: Vec<i64> = (0..).zip(log).filter(|(_, is_hit)| **is_hit == Some(true)).map(|(at, _)| at).collect();
-            if is_backwards {
-                expected.reverse();
-            }
-            let offsets: Vec<i64> = found.iter().filter(|hit| hit.partition == partition).map(|hit| hit.offset).collect();
-            assert_eq!(offsets, expected);
+        let mut found = topic.search(is_backwards, hits_max, windows_max, AtTimeLimit::MergeWaitingHits);
+        if is_backwards {
+            found.reverse();
         }
+        found.sort_by_key(|(partition, _)| *partition);
+        let mut expected = topic.hits_by_time();
+        expected.sort_unstable();
+        assert_eq!(found, expected);
     }
 
     #[test]
-    fn hits_of_all_partitions_come_in_the_order_of_their_times(
-        logs in prop::collection::vec(prop::collection::vec(any::<Option<bool>>(), 0..120), 1..4),
-        is_backwards: bool, segment in 1..200_i64, hits_max in 1..30_usize,
+    fn hits_of_all_partitions_come_in_the_order_of_their_times_whatever_time_and_memory_allow(
+        topic in topics(), is_backwards: bool, hits_max in 1..30_usize, windows_max in 1..20_usize,
     ) {
-        let found = search(&logs, is_backwards, segment, (hits_max, usize::MAX));
-        assert!(found.iter().map(|hit| if is_backwards { -hit.timestamp } else { hit.timestamp }).is_sorted());
+        let mut found = topic.search(is_backwards, hits_max, windows_max, AtTimeLimit::KeepOrder);
+        if is_backwards {
+            found.reverse();
+        }
+        assert_eq!(found, topic.hits_by_time());
+    }
+
+    #[test]
+    fn single_old_records_hide_no_newer_ones_wherever_gaps_are(
+        topic in topics(), is_old in prop::collection::vec(any::<bool>(), 1..20), hits_max in 1..30_usize, windows_max in 1..20_usize,
+    ) {
+        let topic = topic.with_old_records(&is_old);
+        let mut found = topic.search(true, hits_max, windows_max, AtTimeLimit::KeepOrder);
+        found.reverse();
+        assert_eq!(found, topic.hits_by_time());
     }
 }
 
@@ -88,21 +185,18 @@ fn one_old_record_hides_no_newer_one_wherever_fetches_end() {
     for (old, segment) in (70..100).flat_map(|old| (1..=100).map(move |segment| (old, segment))) {
         // The other partition is far behind, or its times alternate with those of the first.
         for (other_start, is_slow) in [(1, false), (1, true), (1001, false), (1001, true)] {
-            let time_of = |partition, offset| match partition {
-                0 if offset == old => 0,
-                0 => 1000 + 2 * offset,
-                _ => other_start + 2 * offset,
-            };
+            let record = |timestamp| Some(StoredRecord { timestamp, is_hit: true });
+            let first = (0..100).map(|offset| record(if offset == old { 0 } else { 1000 + 2 * offset })).collect();
+            let other = (0..100).map(|offset| record(other_start + 2 * offset)).collect();
+            let topic = ModelTopic { logs: vec![first, other], segment, hits_in_memory: 1000, is_slow };
+
             let mut plan = Plan::backwards(Cursor(vec![(0, 0..100), (1, 0..100)]), 25);
             while let Some(window) = plan.next_window() {
-                let searched = read(&[Some(true); 100], &window, segment, |offset| time_of(window.partition, offset));
-                plan.take(&window, Searched { is_slow, ..searched });
+                plan.take(&window, topic.read(&window));
             }
 
-            let mut expected = Vec::from_iter((1..100).rev().flat_map(|offset| [(0, offset), (1, offset)]));
-            expected.sort_by_key(|&(partition, at)| -time_of(partition, at).max(time_of(partition, at - 1)));
-            let found = Vec::from_iter(plan.finish().0.iter().map(|hit| (hit.partition, hit.offset)));
-            assert_eq!(found, expected[..25], "{old} in segments of {segment}");
+            let found = Vec::from_iter(plan.finish().0.iter().rev().map(|hit| (hit.partition, hit.offset)));
+            assert_eq!(found, topic.hits_by_time()[175..], "{old} in segments of {segment}");
         }
     }
 }

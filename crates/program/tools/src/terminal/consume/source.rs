@@ -207,9 +207,11 @@ impl<'a> Source<'a> {
         let Fetcher { client, searches, runtime } = self.fetcher;
         let mut starts = BTreeMap::new();
         let mut rest = all.clone();
+        let mut time = PAGE.time;
         while count > 0 && !rest.is_empty() {
-            let query = Query { start: Start::Newest, rest: Some(rest), ..self.query.clone() };
-            let limits = Limits { hits: count.min(PAGE.hits), ..PAGE };
+            let query =
+                Query { start: Start::Newest, keeps_order: true, rest: Some(rest.clone()), ..self.query.clone() };
+            let limits = Limits { hits: count.min(PAGE.hits), time };
             let found = runtime.block_on(searches.find(client, &query, limits)).map_err(Failure::of)?;
             let new: Vec<_> = found.remarks.into_iter().filter(|it| !self.remarks.borrow().contains(it)).collect();
             new.into_iter().for_each(|remark| self.gap(remark));
@@ -217,6 +219,8 @@ impl<'a> Source<'a> {
                 starts.insert(hit.partition, hit.offset);
                 count -= 1;
             }
+            // A step may be too short to find out which hit is the newest.
+            time = if found.rest == rest { time * 2 } else { time };
             rest = found.rest;
             self.show_progress(&all, rest.count());
         }
