@@ -112,6 +112,7 @@ def run_faults(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) 
         "rights follow the effect of a change": brokers.rights,
         "tokens and keys are renewed": foreign.expiry,
         "the changes of another program hold": foreign.changes,
+        "a token with a control character is named": foreign.unusable_token,
         "a stale copy leaves a foreign catalog alone": foreign.stale_copy,
         "random records are rebuilt from their rows": random_values}
     results = [tally.check(f"lake: {name}", functools.partial(check, folder / name.split()[0])) for name, check in checks.items() if (options.only or "") in name]

@@ -105,14 +105,13 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
 
 @contextlib.contextmanager
-def _running(folder: pathlib.Path, catalog: Catalog) -> Iterator[LakeSite]:
+def _running(folder: pathlib.Path, catalog: Catalog, login: dict[str, str] | None = None) -> Iterator[LakeSite]:
     # This installs PyIceberg.
     Readers()
     with listening(type("Handler", (_Handler,), {"catalog": catalog})) as address:
         catalog.url = f"http://{address}"
-        settings = {"ottla.lake.catalog.uri": catalog.url, "ottla.lake.catalog.credential": "id:secret", "ottla.lake.s3.endpoint.url": catalog.url,
-                    "ottla.lake.listeners": "", "ottla.lake.location": ""}
-        with running(folder, settings=settings) as site:
+        settings = {"ottla.lake.catalog.uri": catalog.url, "ottla.lake.s3.endpoint.url": catalog.url, "ottla.lake.listeners": "", "ottla.lake.location": ""}
+        with running(folder, settings=settings | (login or {"ottla.lake.catalog.credential": "id:secret"})) as site:
             yield site
 
 
@@ -126,6 +125,14 @@ def expiry(folder: pathlib.Path) -> None:
             site.send("vended", ['{"n": 1}'])
             site.wait("vended")
         assert (site.status("vended")["ROWS"], catalog.expired_uses) == ("2", 0), site.cluster.nodes[0].log_tail()
+
+
+def unusable_token(folder: pathlib.Path) -> None:
+    """A token that no header can hold stops the table, instead of being left out."""
+    with _running(folder, Catalog(str(folder / "lake")), {"ottla.lake.catalog.token": r"a\u0001b"}) as site:
+        site.create("locked")
+        site.send("locked", ['{"n": 1}'])
+        until("the table names the token", lambda: "has a control character" in site.report("locked"), lambda: site.report("locked"), pause_s=0.5)
 
 
 def stale_copy(folder: pathlib.Path) -> None:

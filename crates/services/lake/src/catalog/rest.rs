@@ -260,7 +260,12 @@ impl RestCatalog {
         body: &Json,
     ) -> Result<Response, TableError> {
         let mut headers = link.headers.clone();
-        headers.extend(bearer(token).ok().filter(|_| !token.is_empty()).map(|value| (AUTHORIZATION, value)));
+        if !token.is_empty() {
+            let unusable = |_| {
+                TableError::Refused(format!("the token for the catalog {} has a control character", link.settings.uri))
+            };
+            headers.insert(AUTHORIZATION, bearer(token).map_err(unusable)?);
+        }
         let body = if body.is_null() { String::new() } else { body.to_string() };
         self.exchange(&link.endpoint, &link.settings.uri, request(method, target, body), headers).await
     }

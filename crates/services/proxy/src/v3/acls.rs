@@ -5,7 +5,7 @@ use crate::error::RestError;
 use crate::request::{Answer, Call, Fields, Outcome};
 use bytes::Bytes;
 use ottla_client::admin::{Acl, AclFilter, Operation, Pattern, ResourceKind};
-use ottla_net::http::{Response, StatusCode, escape, header};
+use ottla_net::http::{Response, StatusCode, escape, header, header_value};
 use serde_json::{Map, Value};
 use std::fmt::Debug;
 
@@ -23,7 +23,7 @@ pub(super) async fn search(call: &Call) -> Outcome {
 
 pub(super) async fn create(call: &Call) -> Outcome {
     let acl = read(call.fields()?)?;
-    let location = resource(call, &acl).url().parse().ok();
+    let location = header_value(resource(call, &acl).url()).ok();
     call.admin().create(acl).await?;
     let mut response = Response::new(Bytes::new());
     *response.status_mut() = StatusCode::CREATED;

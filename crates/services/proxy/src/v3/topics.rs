@@ -9,7 +9,7 @@ use ottla_client::admin::{Authorized, Topic, TopicDescription, Topics};
 use ottla_messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
-use ottla_net::http::{StatusCode, header, response};
+use ottla_net::http::{StatusCode, header, header_value, response};
 use ottla_wire::ids::BrokerId;
 use serde_json::Value;
 
@@ -57,7 +57,7 @@ pub(super) async fn create(call: &Call) -> Outcome {
     };
     let [partitions, replicas] = [partitions, replicas.into()].map(|count| usize::try_from(count).unwrap_or(0));
     let resource = Shown { name: &topic.name, is_internal: false, partitions, replicas }.resource(call, Vec::new());
-    let location = resource.url().parse().ok();
+    let location = header_value(resource.url()).ok();
     let mut response = response(status, "application/json", Value::from(resource).to_string());
     response.headers_mut().extend(location.map(|url| (header::LOCATION, url)));
     Ok(Answer::Raw(response))

@@ -20,7 +20,7 @@ macro_rules! scripts {
     };
 }
 
-scripts!(topics, configs, acls, produce, schemas, consumers, groups, guards, logins, sql);
+scripts!(topics, configs, acls, produce, schemas, consumers, groups, guards, logins, sql, locations);
 
 #[tokio::test]
 async fn description_of_the_routes_is_served() {
