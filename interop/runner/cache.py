@@ -34,7 +34,8 @@ HEAPS: dict[str, list[str]] = {}
 # All lanes share the compiled classes, whichever JDK has made them.
 JAVAC = ["javac", *(f"-J{option}" for option in QUICK_START), "--release", "25", "-nowarn", "-proc:none"]
 # Compiling every module would be most of the time of an installation. Those that are imported are compiled into `_bytecode`.
-PIP_INSTALL = ["-q", "--disable-pip-version-check", "install", "--no-compile"]
+# Under a Python without its wheels, DuckDB must fail at once instead of compiling for an hour.
+PIP_INSTALL = ["-q", "--disable-pip-version-check", "install", "--no-compile", "--only-binary=duckdb"]
 
 
 def folder() -> pathlib.Path:
