@@ -35,7 +35,8 @@ pub struct Query {
     pub is_committed: bool,
     /// Whether records that only tiered storage has are left out, unless `start` names a time or an offset.
     pub stays_local: bool,
-    /// Whether a search that runs out of time leaves a hit in its rest if other partitions may have hits that come before it.
+    /// Whether the order across partitions also holds at the time limit. The search then returns no hit whose place is in doubt.
+    /// It may end without progress, and the caller must then give it more time.
     pub keeps_order: bool,
     /// What an earlier search has left.
     pub rest: Option<Cursor>,

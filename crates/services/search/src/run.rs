@@ -67,7 +67,7 @@ pub struct Found {
     pub searched: i64,
     /// The number of offsets in the searched ranges.
     pub total: i64,
-    /// Whether it has ended because its hits take all the memory that they may.
+    /// Whether it has ended because its hits leave too little memory for more.
     pub is_full: bool,
     /// Sentences about records that are left out.
     pub remarks: Vec<String>,

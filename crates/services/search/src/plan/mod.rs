@@ -8,8 +8,8 @@
 //! An offset leaves `left` only when its window was read whole. So a search that is continued from the cursor of [`Plan::finish`]
 //! neither misses nor repeats a record.
 //!
-//! A hit is merged only when no partition can have one that comes before it. If the waiting hits exceed their memory, those that
-//! would be merged last return to `left`, so a lack of memory never changes the order.
+//! A hit is merged when no partition can have one that comes before it, or earlier by [`Plan::merge_waiting_hits`]. If the waiting hits
+//! exceed their memory, those that would be merged last return to `left`, so a lack of memory never changes the order.
 
 mod partition;
 #[cfg(test)]
@@ -83,13 +83,24 @@ impl Plan {
     /// Takes the hits of the candidates in the order of the search. Returns the partition that must be read before the next hit.
     fn merge(&mut self, is_candidate: fn(&PartitionScan) -> bool) -> Option<usize> {
         while self.hits.len() < self.hits_max {
-            let candidates = self.partitions.iter_mut().enumerate().filter(|(_, partition)| is_candidate(partition));
-            let (at, foremost) = candidates.max_by_key(|(_, partition)| partition.rank())?;
-            let Some(PendingHit { hit, .. }) = foremost.pop_next_hit() else { return Some(at) };
+            let at = self.foremost(is_candidate)?;
+            let next = self.partitions[at].pop_next_hit().or_else(|| {
+                let number = self.partitions[at].number;
+                let rival = self.foremost(|other| is_candidate(other) && other.number != number);
+                let rival_time = rival.map(|rival| self.partitions[rival].rank().0);
+                self.partitions[at].pop_unsettled_hit(rival_time)
+            });
+            let Some(PendingHit { hit, .. }) = next else { return Some(at) };
             self.merged_weight += hit.weight();
             self.hits.push(hit);
         }
         None
+    }
+
+    /// Returns the partition whose next record comes first in the order of the search.
+    fn foremost(&self, is_candidate: impl Fn(&PartitionScan) -> bool) -> Option<usize> {
+        let candidates = self.partitions.iter().enumerate().filter(|(_, partition)| is_candidate(partition));
+        candidates.max_by_key(|(_, partition)| partition.rank()).map(|(at, _)| at)
     }
 
     /// Returns true if the merged hits leave too little memory for the waiting ones.
@@ -105,7 +116,10 @@ impl Plan {
     }
 
     fn window(&self, partition: &PartitionScan) -> Window {
-        partition.next_window(self.hits_max - self.hits.len())
+        // When memory is short, the hits of a large window would push out those of the other partitions.
+        let is_short = self.weight >= self.weight_max / 2;
+        let bytes_share = if is_short { self.weight_max / self.partitions.len() } else { usize::MAX };
+        partition.next_window(self.hits_max - self.hits.len(), bytes_share)
     }
 
     /// Takes in what a window had.

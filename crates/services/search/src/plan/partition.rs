@@ -72,9 +72,9 @@ impl PartitionScan {
     }
 
     /// The partition with the highest rank is read or merged first.
-    pub(super) fn rank(&self) -> (i64, bool, i32) {
+    pub(super) fn rank(&self) -> (i64, bool, bool, i32) {
         let time = self.pending.front().map(|pending| pending.merge_time).or(self.edge);
-        (time.map_or(i64::MAX, |time| self.rank_of_time(time)), self.has_pending(), -self.number)
+        (time.map_or(i64::MAX, |time| self.rank_of_time(time)), self.has_pending(), !self.is_seen(), -self.number)
     }
 
     /// Returns the rank of the hit that [`PartitionScan::give_back_last_hit`] would return.
@@ -86,9 +86,11 @@ impl PartitionScan {
         if self.is_backwards { time } else { time.saturating_neg() }
     }
 
-    pub(super) fn next_window(&self, hits_max: usize) -> Window {
+    /// The window is planned to have at most `bytes_share`, unless that is less than a record and its predecessor.
+    pub(super) fn next_window(&self, hits_max: usize, bytes_share: usize) -> Window {
         let Range { start, end } = self.left;
-        let size = self.window.min(end - start);
+        let offsets_share = i64::try_from(bytes_share).unwrap_or(i64::MAX) / self.bytes_per_offset;
+        let size = self.window.min(offsets_share.max(2)).min(end - start);
         let bytes = size * self.bytes_per_offset * 9 / 8 + self.slack_bytes;
         Window {
             partition: self.number,
@@ -127,17 +129,19 @@ impl PartitionScan {
     fn take_backwards(&mut self, window: &Window, searched: Searched) {
         let time_before = searched.time_max.unwrap_or(i64::MIN);
         self.unsettled.iter_mut().for_each(|hit| hit.merge_time = hit.merge_time.max(time_before));
-        let cut = searched.hits.front().filter(|_| searched.is_cut).map(|first| (first.hit.offset, first.merge_time));
-        let (settled_start, edge) = cut.unwrap_or(match searched.first_records[..] {
-            [] => (i64::MAX, self.edge.unwrap_or(i64::MAX)),
-            // A single record settles only those behind it. An edge that is too high costs only a read.
-            [only] => (window.offsets.end, self.successor_time.map_or(i64::MAX, |time| time.max(only.merge_time))),
+        // An edge that is too high costs only a read.
+        let known_edge = self.edge.unwrap_or(i64::MAX);
+        let (settled_start, edge) = match searched.first_records[..] {
+            [] => (i64::MAX, known_edge),
+            // A single record settles only those behind it.
+            [only] => (window.offsets.end, self.successor_time.unwrap_or(known_edge).max(only.merge_time)),
             [_, .., last] => (last.offset, last.merge_time),
-        });
-        self.left.end = cut.map_or(window.offsets.start, |(offset, _)| offset);
-        self.edge = Some(edge);
+        };
+        let cut = searched.hits.front().filter(|_| searched.is_cut);
+        self.left.end = cut.map_or(window.offsets.start, |first| first.hit.offset);
+        self.edge = Some(edge).max(cut.map(|first| first.merge_time));
         let first_time = searched.first_records.first().map(|first| first.merge_time);
-        self.successor_time = first_time.or(self.successor_time).filter(|_| cut.is_none());
+        self.successor_time = cut.map(|first| first.merge_time).or(first_time).or(self.successor_time);
         self.unsettled.extend(searched.hits.into_iter().rev());
         self.settle_from(settled_start);
     }
@@ -161,6 +165,11 @@ impl PartitionScan {
 
     pub(super) fn pop_next_hit(&mut self) -> Option<PendingHit> {
         self.pending.pop_front()
+    }
+
+    /// Returns the next unsettled hit if it already outranks the other partitions, because its merge time can only rise.
+    pub(super) fn pop_unsettled_hit(&mut self, rival_time: Option<i64>) -> Option<PendingHit> {
+        self.unsettled.pop_front_if(|next| Some(next.merge_time) >= rival_time)
     }
 
     /// Removes the hit that would be merged last. Its offset is searched again when the merge has come to it.

@@ -46,8 +46,9 @@ impl ModelTopic {
             let merge_time = searched.note_time(window, offset, record.timestamp, i64::MAX);
             hits.extend(record.is_hit.then_some((offset, record.timestamp, merge_time)));
         }
-        let kept = hits.len().min(window.hits_max).min(self.hits_in_memory);
-        searched.is_cut = kept < hits.len();
+        let hits_max = window.hits_max.min(self.hits_in_memory);
+        let kept = hits.len().min(hits_max);
+        searched.is_cut = kept == hits_max;
         for &(offset, timestamp, merge_time) in
             if window.is_backwards { &hits[hits.len() - kept..] } else { &hits[..kept] }
         {
@@ -199,6 +200,21 @@ fn one_old_record_hides_no_newer_one_wherever_fetches_end() {
             assert_eq!(found, topic.hits_by_time()[175..], "{old} in segments of {segment}");
         }
     }
+}
+
+#[test]
+fn newest_record_is_found_without_reading_the_gap_before_it() {
+    let record = |timestamp| Some(StoredRecord { timestamp, is_hit: true });
+    let logs = vec![[vec![record(1)], vec![None; 998], vec![record(9)]].concat(), vec![record(2), record(3)]];
+    let topic = ModelTopic { logs, segment: 1000, hits_in_memory: 1000, is_slow: false };
+    let mut plan = Plan::backwards(Cursor(vec![(0, 0..1000), (1, 0..2)]), 1);
+    let mut offsets = 0;
+    while let Some(window) = plan.next_window() {
+        offsets += window.offsets.end - window.offsets.start;
+        plan.take(&window, topic.read(&window));
+    }
+    assert_eq!(plan.finish().0[0].timestamp, 9);
+    assert!(offsets < 100, "{offsets} offsets were read");
 }
 
 #[test]

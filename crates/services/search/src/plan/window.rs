@@ -4,7 +4,7 @@ use crate::display::Hit;
 use std::collections::VecDeque;
 use std::ops::Range;
 
-/// A record has enough predecessors behind a quarter of its window's size, at least behind one record and at most behind this number.
+/// The predecessors that settle a record are a quarter of its window's size, but at least one and at most this number.
 const PREDECESSORS_MAX: i64 = 16;
 
 /// What to read next.

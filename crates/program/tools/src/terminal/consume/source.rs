@@ -24,6 +24,8 @@ use std::time::Duration;
 
 /// One step of the search for the newest records.
 const PAGE: Limits = Limits { hits: 10_000, time: Duration::from_secs(1) };
+/// Steps without a hit grow up to this time. The progress is shown only between two steps.
+const STEP_TIME_MAX: Duration = Duration::from_secs(8);
 const REMARKS_MAX: usize = 100;
 
 /// What fetches records and their schemas.
@@ -219,8 +221,10 @@ impl<'a> Source<'a> {
                 starts.insert(hit.partition, hit.offset);
                 count -= 1;
             }
-            // A step may be too short to find out which hit is the newest.
-            time = if found.rest == rest { time * 2 } else { time };
+            // Each step begins by reading all partitions, which can take most of a short one.
+            if found.rest == rest || found.hits.is_empty() && time < STEP_TIME_MAX {
+                time *= 2;
+            }
             rest = found.rest;
             self.show_progress(&all, rest.count());
         }
