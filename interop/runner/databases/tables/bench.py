@@ -47,9 +47,9 @@ class Bench:
         tables = {"topic.prefix": self.prefix + name} if "query" in settings else {"topic.prefix": self.prefix, "table.whitelist": name}
         self.worker.configure(self.prefix + name, {"connector.class": SOURCE, "poll.interval.ms": "200"} | login(self.database) | tables | settings)
 
-    def send(self, name: str, *records: tuple[int, str | None]) -> None:
-        """Writes values with the key `id`. None is a tombstone."""
-        lines = "".join(f"{struct(id=key)}\t{value or 'NULL'}\n" for key, value in records)
+    def send(self, name: str, *records: tuple[int | str, str | None]) -> None:
+        """Writes keys with their values. A number is the key's field `id`, and None is a tombstone."""
+        lines = "".join(f"{struct(id=key) if isinstance(key, int) else key}\t{value or 'NULL'}\n" for key, value in records)
         self.node.tool("console-producer", "--topic", self.prefix + name,
                        "--reader-property", "parse.key=true", "--reader-property", "null.marker=NULL", input_text=lines)
 

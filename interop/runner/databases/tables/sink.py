@@ -49,6 +49,16 @@ def second_unique_index_merges_no_keys(bench: Bench) -> None:
     assert bench.sql("select * from mails") == [(1, "a", 1)]
 
 
+def key_of_two_columns_is_found_in_any_character_set(bench: Bench) -> None:
+    """In Latin-1, `Ã¼` has the bytes that `ü` has in UTF-8."""
+    charset = "" if bench.is_postgres else "character set latin1"
+    bench.sql(f"create table towns (name varchar(9) {charset}, id int, primary key (name, id))")
+    bench.sql("insert into towns values ('ü', 1), ('ü', 2), ('ü', 3), ('Ã¼', 1)")
+    bench.send("towns", *((struct(name="ü", id=key), None) for key in (1, 2)))
+    bench.sink("towns", UPSERT)
+    bench.wait_for_rows("select * from towns order by id", [("Ã¼", 1), ("ü", 3)])
+
+
 def generated_key_is_left_to_the_database(bench: Bench) -> None:
     bench.sql("create table computed (n int not null, a text, id int generated always as (n * 2) stored unique)")
     bench.send("computed", (2, struct(n=1, a="old")), (4, struct(n=2, a="gone")))
@@ -307,5 +317,5 @@ STORIES = [
     topic_that_is_made_anew_is_read_from_its_start, second_unique_index_merges_no_keys, generated_key_is_left_to_the_database,
     record_that_spoils_its_whole_request_is_skipped, foreign_key_that_is_added_later_loses_no_row, row_whose_parent_never_comes_is_bad,
     user_with_privileges_on_one_table_loses_no_row, refused_change_of_a_key_starts_no_cascade,
-    partitions_that_share_a_transaction_keep_their_own_fate, restart_of_the_database_is_outlasted,
+    key_of_two_columns_is_found_in_any_character_set, partitions_that_share_a_transaction_keep_their_own_fate, restart_of_the_database_is_outlasted,
 ]

@@ -43,6 +43,11 @@ pub(super) struct RowSieve<'a> {
     /// So many postponed changes have had a second attempt.
     retried: usize,
     rejected: Vec<Rejection>,
+    /// The most changes of the next part. MySQL runs a statement for each row that may be postponed, also behind the first refusal.
+    /// So its parts begin at one change after a postponement, and double with each success.
+    part_len_max: usize,
+    /// The versions of ties that an applied part has checked. Its locks keep them until the commit.
+    checked_ties: BTreeSet<(&'a str, &'a str)>,
 }
 
 impl<'a> RowSieve<'a> {
@@ -65,6 +70,8 @@ impl<'a> RowSieve<'a> {
             blocked_rows: BTreeSet::new(),
             retried: 0,
             rejected: Vec::new(),
+            part_len_max: usize::MAX,
+            checked_ties: BTreeSet::new(),
         }
     }
 
@@ -86,8 +93,11 @@ impl<'a> RowSieve<'a> {
                     }
                 }
                 Some(at) => parts.extend([&part[at..], &part[..at]]),
+                None if part.len() > self.part_len_max => {
+                    parts.extend([&part[self.part_len_max..], &part[..self.part_len_max]]);
+                }
                 None => match (self.attempt(part).await?, part) {
-                    (None, _) => {}
+                    (None, _) => self.part_len_max = self.part_len_max.saturating_mul(2),
                     (Some(failure), [change]) => {
                         let others = self.handle_refusal(change, failure).await?;
                         parts.extend(others.into_iter().rev().map(std::slice::from_ref));
@@ -122,7 +132,7 @@ impl<'a> RowSieve<'a> {
     }
 
     /// Returns the failure if the database refuses a row of the part.
-    async fn attempt(&mut self, part: &[Change]) -> Result<Option<Failure>, Setback> {
+    async fn attempt(&mut self, part: &'a [Change]) -> Result<Option<Failure>, Setback> {
         let mut script = self.script();
         script.add_changes(part);
         let mut failure = self.run(script).await?;
@@ -140,13 +150,14 @@ impl<'a> RowSieve<'a> {
 
     fn script(&self) -> Script<'a> {
         let mut script = Script::new(self.literals);
+        script.checked_ties.clone_from(&self.checked_ties);
         if self.has_failed {
             script.push("ROLLBACK TO SAVEPOINT part".to_owned());
         }
         script
     }
 
-    async fn run(&mut self, mut script: Script<'_>) -> Result<Option<Failure>, Setback> {
+    async fn run(&mut self, mut script: Script<'a>) -> Result<Option<Failure>, Setback> {
         if self.literals.dialect == Dialect::Postgres {
             script.push("SET CONSTRAINTS ALL IMMEDIATE".to_owned());
         }
@@ -154,7 +165,10 @@ impl<'a> RowSieve<'a> {
         let result = apply(self.session, &script).await;
         self.has_failed = result.is_err();
         match result {
-            Ok(()) => Ok(None),
+            Ok(()) => {
+                self.checked_ties = script.checked_ties;
+                Ok(None)
+            }
             Err(Setback::Failed(failure)) if failure.cause == Cause::Row => Ok(Some(failure)),
             Err(setback @ (Setback::Failed(_) | Setback::Fenced | Setback::Outdated)) => Err(setback),
             Err(Setback::Rejected(moves)) => Err(Setback::Rejected(self.rejected.drain(..).chain(moves).collect())),
@@ -191,6 +205,10 @@ impl<'a> RowSieve<'a> {
         } else if change.action != Action::Truncate || !self.truncate_unwritten(change).await? {
             self.blocked_rows.extend(change.with_old().map(Change::row));
             self.postponed.push((change, failure));
+            // PostgreSQL accepts rows that refer to each other only within one statement, so its parts stay whole.
+            if self.literals.dialect == Dialect::MySql {
+                self.part_len_max = 1;
+            }
         }
         Ok(Vec::new())
     }

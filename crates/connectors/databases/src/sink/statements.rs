@@ -2,7 +2,7 @@
 
 use super::change::{Action, Change, ChangeGroups};
 use super::children::ChildTable;
-use super::literal::Literals;
+use super::literal::{Family, Literals};
 use super::settings::{Mode, Options};
 use super::table::{Access, Column, Shape};
 use super::ties::{Tie, TiesVersion};
@@ -48,13 +48,13 @@ pub(super) struct Script<'a> {
     options: &'a Options,
     dialect: Dialect,
     pub(super) requests: Vec<SqlRequest<'a>>,
-    /// The queries for versions that the statements check, with their results.
-    checked: BTreeSet<(&'a str, &'a str)>,
+    /// The versions of ties that the transaction checks, each as its query and result.
+    pub(super) checked_ties: BTreeSet<(&'a str, &'a str)>,
 }
 
 impl<'a> Script<'a> {
     pub(super) fn new(Literals { dialect, options }: Literals<'a>) -> Script<'a> {
-        Script { options, dialect, requests: Vec::new(), checked: BTreeSet::new() }
+        Script { options, dialect, requests: Vec::new(), checked_ties: BTreeSet::new() }
     }
 
     /// Adds the statements that apply changes of one partition.
@@ -76,20 +76,19 @@ impl<'a> Script<'a> {
             }
         }
         // The statements have locked their tables by now, so no tie can be added between this check and the commit.
-        for Shape { ties, .. } in untied {
-            ties.version.iter().for_each(|TiesVersion { query, result }| self.check_version(query, result));
-        }
-        // A child table gets its mark before its first row, so this check follows each cascade that has met such a row.
-        for change in changes.iter().flat_map(Change::with_old).filter(|it| it.has_complete_log) {
-            if matches!(change.action, Action::Delete | Action::Truncate) {
-                change.shape.family.new_marks_query.iter().for_each(|query| self.check_version(query, "0"));
+        for TiesVersion { query, result } in untied.into_iter().filter_map(|shape| shape.ties.version.as_ref()) {
+            if self.checked_ties.insert((query, result)) {
+                // MySQL's catalogue takes milliseconds, which changes that fail an earlier check need not wait for.
+                self.push_after_checks(query.clone());
+                self.expect(ResultCheck::Version(result));
             }
         }
-    }
-
-    fn check_version(&mut self, query: &'a str, result: &'a str) {
-        if self.checked.insert((query, result)) {
-            self.query(query.to_owned(), ResultCheck::Version(result));
+        // A child table gets its mark before its first row, so this check follows each cascade that has met such a row.
+        let deletes = changes.iter().flat_map(Change::with_old);
+        let deletes =
+            deletes.filter(|it| it.has_complete_log && matches!(it.action, Action::Delete | Action::Truncate));
+        for query in deletes.filter_map(|it| it.shape.family.new_marks_query.as_deref()).collect_tree::<BTreeSet<_>>() {
+            self.query(query.to_owned(), ResultCheck::Version("0"));
         }
     }
 
@@ -141,7 +140,8 @@ impl<'a> Script<'a> {
             ResultCheck::Lock,
         );
         let is_own = child.full_name == shape.family.full_name;
-        let others = if is_own { format!(" AND NOT ({})", condition("c")) } else { String::new() };
+        // With NOT, MySQL may take the condition for a range of the key, and scan the table instead of the child's index.
+        let others = if is_own { format!(" AND ({}) IS NOT TRUE", condition("c")) } else { String::new() };
         // Without a lock, MySQL would read an older snapshot.
         let lock = if self.dialect == Dialect::MySql { " LOCK IN SHARE MODE" } else { "" };
         let rows = format!("{} c JOIN {table} t ON {} WHERE {parents}{others}", child.table, child.join);
@@ -215,6 +215,11 @@ impl<'a> Script<'a> {
 
     fn query(&mut self, query: String, check: ResultCheck<'a>) {
         self.push(query);
+        self.expect(check);
+    }
+
+    /// Adds the check of the last statement.
+    fn expect(&mut self, check: ResultCheck<'a>) {
         self.requests.last_mut().expect("the query is in a request").checks.push(check);
     }
 
@@ -253,13 +258,13 @@ impl<'a> Script<'a> {
 
     fn delete(&self, shape: &Shape, rows: &[&Change]) -> String {
         let table = &shape.table;
-        let names = list(shape.key(), ",", |column| column.name.clone());
-        let keys = values(rows.iter().map(|row| row.key()));
         match self.dialect {
             Dialect::Postgres => {
+                let names = list(shape.key(), ",", |column| column.name.clone());
+                let keys = values(rows.iter().map(|row| row.key()));
                 format!("DELETE FROM {table} t USING (VALUES {keys}) v({names}) WHERE {}", joined(shape))
             }
-            Dialect::MySql => format!("DELETE FROM {table} WHERE ({names}) IN ({keys})"),
+            Dialect::MySql => format!("DELETE FROM {table} WHERE {}", mysql_has_keys("", rows)),
         }
     }
 
@@ -326,13 +331,13 @@ impl<'a> Script<'a> {
         let keys: BTreeSet<&str> = rows.iter().map(|row| row.key()).collect_tree();
         let expected = keys.len();
         let table = &shape.table;
-        let names = list(shape.key(), ",", |column| column.name.clone());
-        let keys = values(keys.iter().copied());
         let query = match self.dialect {
             Dialect::Postgres => {
+                let names = list(shape.key(), ",", |column| column.name.clone());
+                let keys = values(keys.iter().copied());
                 format!("SELECT count(*) FROM {table} t, (VALUES {keys}) v({names}) WHERE {}", joined(shape))
             }
-            Dialect::MySql => format!("SELECT count(*) FROM {table} WHERE ({names}) IN ({keys})"),
+            Dialect::MySql => format!("SELECT count(*) FROM {table} WHERE {}", mysql_has_keys("", rows)),
         };
         self.query(query, ResultCheck::Rows { expected, first });
     }
@@ -363,16 +368,32 @@ fn children_can_follow(new: &Change, old: &Change) -> bool {
 /// Returns the condition that a row of the table `alias` has the key of one of these changes.
 fn has_keys(dialect: Dialect, alias: &str, rows: &[&Change]) -> String {
     let key = rows[0].shape.key();
-    let columns = list(key, ",", |column| format!("{alias}.{}", column.name));
-    let keys = values(rows.iter().map(|row| row.key()));
     match dialect {
         Dialect::Postgres => format!(
-            "(({columns}) IN (SELECT {} FROM (VALUES {keys}) v({})))",
+            "(({}) IN (SELECT {} FROM (VALUES {}) v({})))",
+            list(key, ",", |column| format!("{alias}.{}", column.name)),
             list(key, ",", |it| format!("v.{}::{}", it.name, it.cast)),
+            values(rows.iter().map(|row| row.key())),
             list(key, ",", |column| column.name.clone())
         ),
-        Dialect::MySql => format!("(({columns}) IN ({keys}))"),
+        Dialect::MySql => format!("({})", mysql_has_keys(&format!("{alias}."), rows)),
     }
+}
+
+/// Returns MySQL's condition that a row has the key of one of these changes. `prefix` precedes the name of each column.
+///
+/// In `(a,b) IN (…)`, MariaDB does not convert a text to the character set of its column, and finds no row or a wrong one.
+/// A list of comparisons is right, but slower.
+fn mysql_has_keys(prefix: &str, rows: &[&Change]) -> String {
+    let key = rows[0].shape.key();
+    if key.len() > 1 && key.iter().any(|column| column.target.family == Family::Text) {
+        let equal = |(column, literal): (&Column, Option<&str>)| {
+            format!("{prefix}{}={}", column.name, literal.unwrap_or("NULL"))
+        };
+        return list(rows, " OR ", |row| list(row.cells().take(key.len()), " AND ", equal));
+    }
+    let columns = list(key, ",", |column| format!("{prefix}{}", column.name));
+    format!("({columns}) IN ({})", values(rows.iter().map(|row| row.key())))
 }
 
 /// Returns the columns beside the key that an update may set.
