@@ -115,7 +115,8 @@ def run_faults(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) 
         "a token with a control character is named": foreign.unusable_token,
         "a stale copy leaves a foreign catalog alone": foreign.stale_copy,
         "random records are rebuilt from their rows": random_values}
-    results = [tally.check(f"lake: {name}", functools.partial(check, folder / name.split()[0])) for name, check in checks.items() if (options.only or "") in name]
+    results = [tally.check(f"lake: {name}", functools.partial(check, folder / name.replace(" ", "-")))
+               for name, check in checks.items() if (options.only or "") in name]
     return all(results)
 
 
