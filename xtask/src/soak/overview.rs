@@ -9,7 +9,7 @@ const SYSTEM_TESTS: &str =
     "[Apache Kafka's system tests](testing.md#apache-kafkas-system-tests), whose section names their commit";
 
 /// The table is about the commit with the most results. A suite that has run again after a fix counts with its later commit.
-pub(super) fn overview_table(suites: &[SoakSuite], results: &LatestResults) -> String {
+pub(super) fn overview_table<'a>(suites: &'a [SoakSuite], results: &LatestResults) -> String {
     let all = Vec::from_iter(suites.iter().filter_map(|suite| result_of(suite, results)));
     let results_at = |commit: &str| Vec::from_iter(all.iter().filter(|result| result.commit == commit));
     let Some(commit) = all.iter().map(|result| &result.commit).max_by_key(|commit| results_at(commit).len()) else {
@@ -17,13 +17,13 @@ pub(super) fn overview_table(suites: &[SoakSuite], results: &LatestResults) -> S
     };
     let begun = results_at(commit).into_iter().map(|result| &result.time).min();
     let current = |suite| result_of(suite, results).filter(|result| Some(&result.time) >= begun);
-    let names = |has_passed: Option<bool>| {
-        let chosen = suites.iter().filter(|suite| current(suite).map(|result| result.has_passed) == has_passed);
-        Vec::from_iter(chosen.map(|suite| format!("`{}`", suite.name)))
+    let names = |is_chosen: &dyn Fn(&'a SoakSuite) -> bool| {
+        Vec::from_iter(suites.iter().filter(|suite| is_chosen(suite)).map(|suite| format!("`{}`", suite.name)))
     };
     let passed = Vec::from_iter(suites.iter().filter_map(current).filter(|result| result.has_passed));
     let later = passed.iter().filter(|result| result.commit != *commit).count();
-    let failed = match names(Some(false)) {
+    // A failure on older code stands until the suite has passed.
+    let failed = match names(&|suite| result_of(suite, results).is_some_and(|result| !result.has_passed)) {
         names if names.is_empty() => "No latest run has failed".to_owned(),
         names => format!("The latest run has failed for {}", names.join(", ")),
     };
@@ -32,7 +32,7 @@ pub(super) fn overview_table(suites: &[SoakSuite], results: &LatestResults) -> S
         suites.len(),
         passed.len() - later
     );
-    let missing = Some(names(None)).filter(|names| !names.is_empty());
+    let missing = Some(names(&|suite| current(suite).is_none())).filter(|names| !names.is_empty());
     let missing = missing.map(|names| ("not run on this code", names.join(", ")));
     let outside = ("run outside the soak", SYSTEM_TESTS.to_owned());
     let rows = [("suites", outcomes)].into_iter().chain(search_rows(&passed)).chain([outside]).chain(missing);

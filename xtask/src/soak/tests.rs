@@ -89,10 +89,11 @@ fn result_at(commit: &str, time: &str, has_passed: bool, output: &str) -> SuiteR
 }
 
 #[test]
-fn overview_counts_nothing_from_before_the_commit_with_the_most_results() {
+fn overview_counts_only_failures_from_before_the_commit_with_the_most_results() {
     let seeds = "new seeds: 1, simulated milliseconds: 5400000\nnew seeds: 1, simulated milliseconds: 1800000\n";
     let results = [
         ("old", result_at("one", "1", true, seeds)),
+        ("unmended", result_at("zero", "0", false, seeds)),
         ("worlds", result_at("two", "3", true, seeds)),
         (
             "bugs",
@@ -108,11 +109,11 @@ fn overview_counts_nothing_from_before_the_commit_with_the_most_results() {
 
     for row in [
         "| commit | two |",
-        "| suites | Of 6, 2 passed on that commit, and 1 on later commits with fixes or on other builds. The latest run has failed for `broken` |",
+        "| suites | Of 7, 2 passed on that commit, and 1 on later commits with fixes or on other builds. The latest run has failed for `unmended`, `broken` |",
         "| new seeds | 2 runs, with 2 simulated hours |",
         "| fuzzing | 1,234 inputs for 2 targets |",
         "| planted bugs | 2 were searched for and caught |",
-        "| not run on this code | `old`, `new` |",
+        "| not run on this code | `old`, `unmended`, `new` |",
     ] {
         assert!(table.contains(row), "{row} is not in {table}");
     }
