@@ -99,7 +99,8 @@ fn sql(dialect: Dialect, settings: &str, records: &str) -> String {
 fn script(literals: Literals<'_>, changes: &[Change]) -> String {
     let mut script = Script::new(literals);
     script.add_changes(changes);
-    let mut checks = script.requests.iter().flat_map(|request| &request.checks).map(|check| match check {
+    let [request] = &script.requests[..] else { panic!("{} requests", script.requests.len()) };
+    let mut checks = request.checks.iter().map(|check| match check {
         ResultCheck::Rows { expected, .. } => format!("expect {expected}"),
         ResultCheck::Version(version) => format!("expect ties {version}"),
         ResultCheck::Lock => "lock".to_owned(),
@@ -108,14 +109,7 @@ fn script(literals: Literals<'_>, changes: &[Change]) -> String {
     let text = |statement: &str| {
         if statement.starts_with("SELECT") { checks.next().unwrap() } else { statement.to_owned() }
     };
-    script
-        .requests
-        .iter()
-        .flat_map(|request| request.text.split(';'))
-        .map(text)
-        .collect::<Vec<_>>()
-        .join(";")
-        .replace(['"', '`'], "")
+    request.text.split(';').map(text).collect::<Vec<_>>().join(";").replace(['"', '`'], "")
 }
 
 #[test]
