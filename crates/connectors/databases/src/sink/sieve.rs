@@ -151,6 +151,7 @@ impl<'a> RowSieve<'a> {
     fn script(&self) -> Script<'a> {
         let mut script = Script::new(self.literals);
         script.checked_ties.clone_from(&self.checked_ties);
+        script.expects_refusal = true;
         if self.has_failed {
             script.push("ROLLBACK TO SAVEPOINT part".to_owned());
         }

@@ -50,11 +50,13 @@ pub(super) struct Script<'a> {
     pub(super) requests: Vec<SqlRequest<'a>>,
     /// The versions of ties that the transaction checks, each as its query and result.
     pub(super) checked_ties: BTreeSet<(&'a str, &'a str)>,
+    /// Whether a check is likely to fail. MySQL's catalogue takes milliseconds, so reading it only after the checks is then worth a round trip.
+    pub(super) expects_refusal: bool,
 }
 
 impl<'a> Script<'a> {
     pub(super) fn new(Literals { dialect, options }: Literals<'a>) -> Script<'a> {
-        Script { options, dialect, requests: Vec::new(), checked_ties: BTreeSet::new() }
+        Script { options, dialect, requests: Vec::new(), checked_ties: BTreeSet::new(), expects_refusal: false }
     }
 
     /// Adds the statements that apply changes of one partition.
@@ -78,8 +80,8 @@ impl<'a> Script<'a> {
         // The statements have locked their tables by now, so no tie can be added between this check and the commit.
         for TiesVersion { query, result } in untied.into_iter().filter_map(|shape| shape.ties.version.as_ref()) {
             if self.checked_ties.insert((query, result)) {
-                // MySQL's catalogue takes milliseconds, which changes that fail an earlier check need not wait for.
-                self.push_after_checks(query.clone());
+                let push = if self.expects_refusal { Script::push_after_checks } else { Script::push };
+                push(self, query.clone());
                 self.expect(ResultCheck::Version(result));
             }
         }
@@ -342,17 +344,21 @@ impl<'a> Script<'a> {
         self.query(query, ResultCheck::Rows { expected, first });
     }
 
-    /// Returns the condition for the key of one change. PostgreSQL would compare a `real` with a bare 0.1 as a double.
     fn condition(&self, row: &Change) -> String {
-        list(row.cells().take(row.shape.keys), " AND ", |(column, literal)| {
-            let literal = literal.unwrap_or("NULL");
-            match self.dialect {
-                _ if row.has_null_key && literal == "NULL" => format!("{} IS NULL", column.name),
-                Dialect::Postgres => format!("{}=CAST({literal} AS {})", column.name, column.cast),
-                Dialect::MySql => format!("{}={literal}", column.name),
-            }
-        })
+        has_key(self.dialect, "", row)
     }
+}
+
+/// Returns the condition that a row has the key of one change. `prefix` precedes the name of each column.
+/// PostgreSQL would compare a `real` with a bare 0.1 as a double.
+fn has_key(dialect: Dialect, prefix: &str, row: &Change) -> String {
+    list(row.cells().take(row.shape.keys), " AND ", |(Column { name, cast, .. }, literal)| {
+        match (dialect, literal.unwrap_or("NULL")) {
+            (_, "NULL") if row.has_null_key => format!("{prefix}{name} IS NULL"),
+            (Dialect::Postgres, literal) => format!("{prefix}{name}=CAST({literal} AS {cast})"),
+            (Dialect::MySql, literal) => format!("{prefix}{name}={literal}"),
+        }
+    })
 }
 
 /// Returns whether a changed key can be a second row until the records of all children have moved them to it.
@@ -387,10 +393,7 @@ fn has_keys(dialect: Dialect, alias: &str, rows: &[&Change]) -> String {
 fn mysql_has_keys(prefix: &str, rows: &[&Change]) -> String {
     let key = rows[0].shape.key();
     if key.len() > 1 && key.iter().any(|column| column.target.family == Family::Text) {
-        let equal = |(column, literal): (&Column, Option<&str>)| {
-            format!("{prefix}{}={}", column.name, literal.unwrap_or("NULL"))
-        };
-        return list(rows, " OR ", |row| list(row.cells().take(key.len()), " AND ", equal));
+        return list(rows, " OR ", |row| has_key(Dialect::MySql, prefix, row));
     }
     let columns = list(key, ",", |column| format!("{prefix}{}", column.name));
     format!("({columns}) IN ({})", values(rows.iter().map(|row| row.key())))

@@ -145,15 +145,31 @@ fn table_with_ties_gets_every_change_in_order() {
     assert_eq!(statements(Postgres, after, history), [[0], [1], [2], [3], [4]]);
 }
 
+fn versioned_ties() -> TableTies {
+    TableTies { version: Some(TiesVersion { query: "SELECT".into(), result: "7".into() }), ..TableTies::default() }
+}
+
 #[test]
 fn batch_that_is_reordered_or_deletes_checks_that_its_table_has_no_new_tie() {
     let literals = Literals { dialect: Postgres, options: &options(UPSERT) };
-    let ties = || TableTies {
-        version: Some(TiesVersion { query: "SELECT".into(), result: "7".into() }),
-        ..TableTies::default()
-    };
-    let is_checked = |records| script(literals, &tied_changes(ties, literals, records)).ends_with("expect ties 7");
+    let is_checked =
+        |records| script(literals, &tied_changes(versioned_ties, literals, records)).ends_with("expect ties 7");
     assert_eq!(["1 2:a,b", "1:a,b 1:c,d", "2:a,b 3:a,b"].map(is_checked), [true, true, false]);
+}
+
+#[test]
+fn check_of_ties_takes_its_own_request_only_behind_a_check_that_is_likely_to_fail() {
+    let literals = Literals { dialect: MySql, options: &options(UPSERT) };
+    let checks_by_request = |records, expects_refusal| {
+        let changes = tied_changes(versioned_ties, literals, records);
+        let mut script = Script::new(literals);
+        script.expects_refusal = expects_refusal;
+        script.add_changes(&changes);
+        Vec::from_iter(script.requests.iter().map(|request| request.checks.len()))
+    };
+    assert_eq!(checks_by_request("1 2:?,b", false), [2]);
+    assert_eq!(checks_by_request("1 2:?,b", true), [1, 1]);
+    assert_eq!(checks_by_request("1 2:a,b", true), [1]);
 }
 
 #[tokio::test]
