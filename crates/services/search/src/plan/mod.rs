@@ -87,7 +87,7 @@ impl Plan {
             let next = self.partitions[at].pop_next_hit().or_else(|| {
                 let number = self.partitions[at].number;
                 let rival = self.foremost(|other| is_candidate(other) && other.number != number);
-                let rival_time = rival.map(|rival| self.partitions[rival].rank().0);
+                let rival_time = rival.map(|rival| self.partitions[rival].rank().time);
                 self.partitions[at].pop_unsettled_hit(rival_time)
             });
             let Some(PendingHit { hit, .. }) = next else { return Some(at) };

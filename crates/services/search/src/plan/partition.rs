@@ -8,6 +8,7 @@
 //! window has brought a record before them. Markers, aborted transactions and compaction leave gaps, so only records count, never offsets.
 
 use super::window::{PendingHit, Searched, Window};
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::ops::Range;
 
@@ -17,6 +18,16 @@ const GROWTH: i64 = 4;
 const FIRST_BYTES_PER_OFFSET: i64 = 1024;
 const FIRST_OFFSETS_MAX: i64 = WINDOW_BYTES_MAX / FIRST_BYTES_PER_OFFSET;
 const FIRST_SLACK_BYTES: i64 = 64 << 10;
+
+/// The partition with the highest rank is read or merged first. The fields are compared in their order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct PartitionRank {
+    /// The merge time of the next record, negated in a search forwards. An unknown time is the highest.
+    pub(super) time: i64,
+    has_pending: bool,
+    is_unseen: bool,
+    number: Reverse<i32>,
+}
 
 pub(super) struct PartitionScan {
     pub(super) number: i32,
@@ -71,10 +82,14 @@ impl PartitionScan {
         self.edge.is_some() || self.left.is_empty()
     }
 
-    /// The partition with the highest rank is read or merged first.
-    pub(super) fn rank(&self) -> (i64, bool, bool, i32) {
+    pub(super) fn rank(&self) -> PartitionRank {
         let time = self.pending.front().map(|pending| pending.merge_time).or(self.edge);
-        (time.map_or(i64::MAX, |time| self.rank_of_time(time)), self.has_pending(), !self.is_seen(), -self.number)
+        PartitionRank {
+            time: time.map_or(i64::MAX, |time| self.rank_of_time(time)),
+            has_pending: self.has_pending(),
+            is_unseen: !self.is_seen(),
+            number: Reverse(self.number),
+        }
     }
 
     /// Returns the rank of the hit that [`PartitionScan::give_back_last_hit`] would return.
