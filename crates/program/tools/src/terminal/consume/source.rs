@@ -221,10 +221,7 @@ impl<'a> Source<'a> {
                 starts.insert(hit.partition, hit.offset);
                 count -= 1;
             }
-            // Each step begins by reading all partitions, which can take most of a short one.
-            if found.rest == rest || found.hits.is_empty() && time < STEP_TIME_MAX {
-                time *= 2;
-            }
+            time = next_step_time(time, found.rest != rest, found.hits.len());
             rest = found.rest;
             self.show_progress(&all, rest.count());
         }
@@ -345,6 +342,12 @@ impl<'a> Source<'a> {
     }
 }
 
+/// Returns the time for the next step of the search for the newest records.
+/// Each step begins by reading all partitions, which can take most of a short one, or all of it.
+fn next_step_time(time: Duration, has_advanced: bool, hits: usize) -> Duration {
+    if !has_advanced || (hits == 0 && time < STEP_TIME_MAX) { time * 2 } else { time }
+}
+
 /// The name may have another case if only one topic fits, because SQL writes the names of its topics in capitals.
 fn describe_topic(client: &Client, name: &str) -> Result<TopicDescription, Failure> {
     match client.admin().describe(Topic::named(name)).wait() {
@@ -362,5 +365,21 @@ fn describe_topic(client: &Client, name: &str) -> Result<TopicDescription, Failu
             Err(Failure::new(format!("the topic {name} does not exist; {advice}")))
         }
         described => described.map_err(Failure::of),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{PAGE, next_step_time};
+
+    #[test]
+    fn steps_grow_to_a_limit_without_hits_and_beyond_it_without_progress() {
+        let seconds = |has_advanced, hits| {
+            let times = std::iter::successors(Some(PAGE.time), |time| Some(next_step_time(*time, has_advanced, hits)));
+            Vec::from_iter(times.take(6).map(|time| time.as_secs()))
+        };
+        assert_eq!(seconds(true, 1), [1; 6]);
+        assert_eq!(seconds(true, 0), [1, 2, 4, 8, 8, 8]);
+        assert_eq!(seconds(false, 0), [1, 2, 4, 8, 16, 32]);
     }
 }
