@@ -12,7 +12,7 @@ from .sink import UPSERT
 from .ties import BATCH_SIZES
 
 # A row has the fields `id` and `parent`.
-Row = tuple[int, int | None]
+Row = tuple[int | None, int | None]
 # The old and the new row. A change without rows is a truncate.
 Change = tuple[Row | None, Row | None]
 
@@ -102,6 +102,29 @@ def truncate_keeps_the_children_of_reloaded_rows(bench: Bench) -> None:
     bench.sink("lists", settings)
     bench.wait_for_rows("select * from lists", [(1, 9)])
     assert bench.sql("select * from entries") == [(5, 1)]
+
+
+def key_with_a_null_is_changed_and_truncated_like_any_other(bench: Bench) -> None:
+    """The inserted row stands for an earlier delivery of the second change of key."""
+    bench.sql("create table codes (id int unique, parent int); insert into codes values (null, 0), (1, 1)")
+    _child(bench, "labels", "codes", "(1, 1)")
+    settings = UPSERT | {"truncate.enabled": "true"}
+    send(bench, "labels", (None, (2, 1)))
+    bench.sink("labels", settings)
+    bench.wait_for_rows("select count(*) from labels", [(2,)])
+    send(bench, "codes", ((None, 0), (5, 2)))
+    bench.sink("codes", settings)
+    bench.wait_for_rows("select * from codes order by parent", [(1, 1), (5, 2)])
+    bench.sql("insert into codes values (null, 3)")
+    send(bench, "codes", ((5, 2), (None, 3)))
+    bench.wait_for_rows("select * from codes order by parent", [(1, 1), (None, 3)])
+    send(bench, "codes", (None, None), (None, (1, 9)))
+    bench.wait_for_rows("select * from codes", [(1, 9)])
+    send(bench, "codes", (None, (None, 4)))
+    bench.wait_for_rows("select count(*) from codes", [(2,)])
+    send(bench, "codes", ((None, 4), None))
+    bench.wait_for_rows("select * from codes", [(1, 9)])
+    assert bench.sql("select count(*) from labels") == [(2,)]
 
 
 def binlog_relies_on_the_cascades_of_the_target(bench: Bench) -> None:
@@ -223,4 +246,5 @@ STORIES = [
     move_that_a_cascade_of_the_binlog_has_overtaken_is_refused, rows_that_refer_to_each_other_are_deleted,
     rows_that_share_a_key_in_debeziums_records_all_stay, key_that_cannot_be_updated_changes_without_a_cascade,
     held_orphan_becomes_a_dead_letter_without_a_restart, first_record_of_a_restored_table_precedes_each_cascade,
+    key_with_a_null_is_changed_and_truncated_like_any_other,
 ]

@@ -50,7 +50,7 @@ pub(super) struct Script<'a> {
     pub(super) requests: Vec<SqlRequest<'a>>,
     /// The versions of ties that the transaction checks, each as its query and result.
     pub(super) checked_ties: BTreeSet<(&'a str, &'a str)>,
-    /// Whether a check is likely to fail. MySQL's catalogue takes milliseconds, so reading it only after the checks is then worth a round trip.
+    /// Whether a check is likely to fail. Reading the catalogue can take milliseconds, so it is then worth a round trip to skip it.
     pub(super) expects_refusal: bool,
 }
 
@@ -98,14 +98,13 @@ impl<'a> Script<'a> {
     pub(super) fn add_truncate(&mut self, truncate: &'a Change, kept: &[&Change]) {
         let Shape { table, family, .. } = &*truncate.shape;
         let dialect = self.dialect;
-        let others = |alias: &str| {
-            if kept.is_empty() { "TRUE".to_owned() } else { format!("NOT {}", has_keys(dialect, alias, kept)) }
-        };
+        let others =
+            |prefix: &str| if kept.is_empty() { "TRUE".to_owned() } else { negated(&has_keys(dialect, prefix, kept)) };
         for child in family.children.iter().filter(|it| truncate.spares(it) && it.full_name != family.full_name) {
             self.spare(&truncate.shape, child, &others);
         }
         // MySQL's TRUNCATE would commit the transaction.
-        self.push(format!("DELETE FROM {table} WHERE {}", others(table)));
+        self.push(format!("DELETE FROM {table} WHERE {}", others("")));
     }
 
     /// Adds the statements that clear the nullable references of a row whose delete waits.
@@ -127,23 +126,23 @@ impl<'a> Script<'a> {
         for child in &shape.family.children {
             let sparing = Vec::from_iter(deletes.iter().copied().filter(|delete| delete.spares(child)));
             if !sparing.is_empty() {
-                self.spare(shape, child, &|alias| has_keys(dialect, alias, &sparing));
+                self.spare(shape, child, &|prefix| has_keys(dialect, prefix, &sparing));
             }
         }
     }
 
     /// Adds the check that no row of the child refers to the parents that meet a condition, unless it is one of them.
+    /// `condition` gets the prefix for the names of its columns.
     /// The lock keeps other writers from adding such a row before the next statement.
     fn spare(&mut self, shape: &Shape, child: &'a ChildTable, condition: &dyn Fn(&str) -> String) {
         let table = &shape.table;
-        let parents = condition("t");
+        let parents = condition("t.");
         self.query(
             format!("SELECT count(*) FROM (SELECT 1 FROM {table} t WHERE {parents} FOR UPDATE) l"),
             ResultCheck::Lock,
         );
         let is_own = child.full_name == shape.family.full_name;
-        // With NOT, MySQL may take the condition for a range of the key, and scan the table instead of the child's index.
-        let others = if is_own { format!(" AND ({}) IS NOT TRUE", condition("c")) } else { String::new() };
+        let others = if is_own { format!(" AND {}", negated(&condition("c."))) } else { String::new() };
         // Without a lock, MySQL would read an older snapshot.
         let lock = if self.dialect == Dialect::MySql { " LOCK IN SHARE MODE" } else { "" };
         let rows = format!("{} c JOIN {table} t ON {} WHERE {parents}{others}", child.table, child.join);
@@ -159,9 +158,6 @@ impl<'a> Script<'a> {
         }
         match (first.action, self.options.mode, self.dialect) {
             (Action::Truncate, ..) => self.add_truncate(first, &[]),
-            (Action::Delete, ..) if first.has_null_key => {
-                self.push(format!("DELETE FROM {} WHERE {}", shape.table, self.condition(first)));
-            }
             (Action::Delete, ..) => {
                 self.spare_children(rows);
                 self.push(self.delete(shape, rows));
@@ -261,12 +257,14 @@ impl<'a> Script<'a> {
     fn delete(&self, shape: &Shape, rows: &[&Change]) -> String {
         let table = &shape.table;
         match self.dialect {
-            Dialect::Postgres => {
+            Dialect::Postgres if !rows.iter().any(|row| row.has_null_key) => {
                 let names = list(shape.key(), ",", |column| column.name.clone());
                 let keys = values(rows.iter().map(|row| row.key()));
                 format!("DELETE FROM {table} t USING (VALUES {keys}) v({names}) WHERE {}", joined(shape))
             }
-            Dialect::MySql => format!("DELETE FROM {table} WHERE {}", mysql_has_keys("", rows)),
+            Dialect::Postgres | Dialect::MySql => {
+                format!("DELETE FROM {table} WHERE {}", has_keys(self.dialect, "", rows))
+            }
         }
     }
 
@@ -289,7 +287,7 @@ impl<'a> Script<'a> {
         let columns = if update == KeyUpdate::KeyAlone { new.shape.keys } else { new.shape.columns.len() };
         let from = self.condition(old);
         let replaced =
-            |alias: &str| format!("{} AND NOT {}", has_keys(dialect, alias, &[new]), has_keys(dialect, alias, &[old]));
+            |prefix: &str| format!("{} AND {}", has_key(dialect, prefix, new), negated(&has_key(dialect, prefix, old)));
         for child in
             family.children.iter().filter(|it| new.has_complete_log && it.is_fed() && it.on_delete.changes_rows())
         {
@@ -297,9 +295,8 @@ impl<'a> Script<'a> {
         }
         // MySQL reads the table of a DELETE only through a derived table with a LIMIT. Its collation may equate the two keys.
         self.push(format!(
-            "DELETE FROM {table} WHERE {} AND NOT ({from}) \
-             AND EXISTS (SELECT 1 FROM (SELECT 1 FROM {table} WHERE {from} LIMIT 1) o)",
-            self.condition(new)
+            "DELETE FROM {table} WHERE {} AND EXISTS (SELECT 1 FROM (SELECT 1 FROM {table} WHERE {from} LIMIT 1) o)",
+            replaced("")
         ));
         let cells =
             || new.cells().enumerate().map(|(at, (column, literal))| (column, literal.filter(|_| at < columns)));
@@ -307,7 +304,7 @@ impl<'a> Script<'a> {
         if new.shape.key().iter().all(|column| column.access != Access::Identity) {
             if update != KeyUpdate::Cascading && children_can_follow(new, old) {
                 for child in family.children.iter().filter(|child| child.on_update.changes_rows()) {
-                    self.spare(&new.shape, child, &|alias| has_keys(dialect, alias, &[old]));
+                    self.spare(&new.shape, child, &|prefix| has_key(dialect, prefix, old));
                 }
             }
             let changed =
@@ -329,18 +326,8 @@ impl<'a> Script<'a> {
 
     fn count(&mut self, rows: &[&'a Change]) {
         let first = rows[0];
-        let shape = &*first.shape;
-        let keys: BTreeSet<&str> = rows.iter().map(|row| row.key()).collect_tree();
-        let expected = keys.len();
-        let table = &shape.table;
-        let query = match self.dialect {
-            Dialect::Postgres => {
-                let names = list(shape.key(), ",", |column| column.name.clone());
-                let keys = values(keys.iter().copied());
-                format!("SELECT count(*) FROM {table} t, (VALUES {keys}) v({names}) WHERE {}", joined(shape))
-            }
-            Dialect::MySql => format!("SELECT count(*) FROM {table} WHERE {}", mysql_has_keys("", rows)),
-        };
+        let expected = rows.iter().map(|row| row.key()).collect_tree::<BTreeSet<_>>().len();
+        let query = format!("SELECT count(*) FROM {} WHERE {}", first.shape.table, has_keys(self.dialect, "", rows));
         self.query(query, ResultCheck::Rows { expected, first });
     }
 
@@ -371,32 +358,32 @@ fn children_can_follow(new: &Change, old: &Change) -> bool {
         && new.key().to_lowercase() != old.key().to_lowercase()
 }
 
-/// Returns the condition that a row of the table `alias` has the key of one of these changes.
-fn has_keys(dialect: Dialect, alias: &str, rows: &[&Change]) -> String {
+/// Returns the condition that a row has the key of one of these changes. `prefix` precedes the name of each column.
+fn has_keys(dialect: Dialect, prefix: &str, rows: &[&Change]) -> String {
     let key = rows[0].shape.key();
+    // In `(a,b) IN (…)`, MariaDB does not convert a text to the character set of its column, and finds no row or a wrong one.
+    let has_unconverted_text =
+        dialect == Dialect::MySql && key.len() > 1 && key.iter().any(|column| column.target.family == Family::Text);
+    // IN never finds a null. A list of comparisons is right in both cases, but slower.
+    if has_unconverted_text || rows.iter().any(|row| row.has_null_key) {
+        return format!("({})", list(rows, " OR ", |row| has_key(dialect, prefix, row)));
+    }
+    let columns = list(key, ",", |column| format!("{prefix}{}", column.name));
+    let keys = values(rows.iter().map(|row| row.key()));
     match dialect {
         Dialect::Postgres => format!(
-            "(({}) IN (SELECT {} FROM (VALUES {}) v({})))",
-            list(key, ",", |column| format!("{alias}.{}", column.name)),
+            "({columns}) IN (SELECT {} FROM (VALUES {keys}) v({}))",
             list(key, ",", |it| format!("v.{}::{}", it.name, it.cast)),
-            values(rows.iter().map(|row| row.key())),
             list(key, ",", |column| column.name.clone())
         ),
-        Dialect::MySql => format!("({})", mysql_has_keys(&format!("{alias}."), rows)),
+        Dialect::MySql => format!("({columns}) IN ({keys})"),
     }
 }
 
-/// Returns MySQL's condition that a row has the key of one of these changes. `prefix` precedes the name of each column.
-///
-/// In `(a,b) IN (…)`, MariaDB does not convert a text to the character set of its column, and finds no row or a wrong one.
-/// A list of comparisons is right, but slower.
-fn mysql_has_keys(prefix: &str, rows: &[&Change]) -> String {
-    let key = rows[0].shape.key();
-    if key.len() > 1 && key.iter().any(|column| column.target.family == Family::Text) {
-        return list(rows, " OR ", |row| has_key(Dialect::MySql, prefix, row));
-    }
-    let columns = list(key, ",", |column| format!("{prefix}{}", column.name));
-    format!("({columns}) IN ({})", values(rows.iter().map(|row| row.key())))
+/// Returns the opposite of a condition on keys. NOT would be null for a row whose key has a null, and so leave that row out.
+/// With NOT, MySQL may also take the condition for a range of the key, and scan the table instead of using another index.
+fn negated(condition: &str) -> String {
+    format!("({condition}) IS NOT TRUE")
 }
 
 /// Returns the columns beside the key that an update may set.
