@@ -28,6 +28,11 @@ def old_record_at_its_end_does_not_hide_a_partition(user: User) -> None:
     equal([[value["n"] for value in user.values(f"resent --last {count}")] for count in (1, 3, 7)], [[0], [5, 6, 0], [1, 2, 3, 4, 5, 6, 0]])
 
 
+def records_before_since_do_not_count_among_the_last(user: User) -> None:
+    _write_times(user, "backfilled", [100, 101, *[0] * 8000])
+    equal(user.values(f"backfilled --since {START_MS + 100} --last 1"), [{"n": 101}])
+
+
 def old_record_at_any_offset_does_not_hide_those_before_it(user: User) -> None:
     for old, size in [(84, 0), (85, 0), (88, 0), (96, 20_000)]:
         times = [0 if offset == old else 1000 + offset for offset in range(100)]
@@ -124,5 +129,5 @@ CHECKS = [options_select_records_in_the_order_of_time, copy_has_the_same_bytes, 
           follower_reads_a_new_partition, records_that_vanish_meanwhile_fail_the_export, csv_keeps_numbers_and_texts_apart,
           several_topics_name_their_records, old_record_at_its_end_does_not_hide_a_partition,
           old_record_at_any_offset_does_not_hide_those_before_it, old_record_at_the_end_of_a_fetch_does_not_hide_those_before_it,
-          newest_records_may_exceed_the_memory_of_a_search,
+          newest_records_may_exceed_the_memory_of_a_search, records_before_since_do_not_count_among_the_last,
           record_from_the_future_does_not_hide_other_partitions]

@@ -15,6 +15,10 @@ pub struct Query {
     pub topic: String,
     /// Where the search begins.
     pub start: Start,
+    /// Records with an earlier timestamp are no hits. Producers set the times, so such records can follow `start`.
+    pub earliest_ms: Option<i64>,
+    /// Records with this timestamp or a later one are no hits.
+    pub until_ms: Option<i64>,
     /// The only partition to search.
     pub partition: Option<i32>,
     /// The whole key, as it is typed in `key_format`.
@@ -84,6 +88,8 @@ impl Query {
             key_schema: None,
             value_schema: None,
             keeps_order: false,
+            earliest_ms: None,
+            until_ms: None,
             topic: topic.to_owned(),
             start: start(&text("from"), text("at").trim())?,
             partition: given("partition").map(partition).transpose()?,
@@ -126,9 +132,15 @@ impl Query {
         key.into_iter().chain(hint(&self.filter)).collect()
     }
 
-    /// Returns true if it has a key or a filter.
+    /// Returns true if it has a key, a filter or a limit for timestamps.
     pub fn is_narrowed(&self) -> bool {
-        self.key.is_some() || !self.filter.is_empty()
+        self.key.is_some() || !self.filter.is_empty() || self.earliest_ms.is_some() || self.until_ms.is_some()
+    }
+
+    /// Returns whether a record with this timestamp can be a hit.
+    pub fn covers(&self, timestamp: i64) -> bool {
+        self.earliest_ms.is_none_or(|earliest| timestamp >= earliest)
+            && self.until_ms.is_none_or(|until| timestamp < until)
     }
 
     /// Returns the partition that is searched first for the key, of a topic that has `count`.

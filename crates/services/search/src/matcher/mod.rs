@@ -130,9 +130,9 @@ impl Pass<'_> {
         searched.hits = hits;
     }
 
-    /// Returns whether the record has the key and passes the filter.
+    /// Returns whether the record has a wanted time and the key, and passes the filter.
     pub(super) fn takes(&mut self, record: &RawRecord<'_>) -> bool {
-        if (self.is_dropped)() || !self.has_key(record) {
+        if (self.is_dropped)() || !self.matcher.query.covers(record.timestamp) || !self.has_key(record) {
             return false;
         }
         let is_taken = self.matcher.filter.takes(&self.decoder, record).unwrap_or_else(|TooCostly| {

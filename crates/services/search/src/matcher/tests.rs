@@ -95,6 +95,13 @@ proptest! {
 }
 
 #[test]
+fn record_outside_of_the_wanted_times_is_no_hit() {
+    let timed = Query { earliest_ms: Some(5), until_ms: Some(7), ..query(Format::Detect) };
+    let is_hit = |timestamp| finds(&timed, &RawRecord { timestamp, ..RawRecord::default() });
+    assert_eq!([4, 5, 6, 7].map(is_hit), [false, true, true, false]);
+}
+
+#[test]
 fn json_of_an_unfolded_record_is_found_with_its_white_space() {
     let json = br#"{"id":7,"tags":["a b"]}"#.as_slice();
     let record = RawRecord { key: Some(json), value: Some(json), ..RawRecord::default() };

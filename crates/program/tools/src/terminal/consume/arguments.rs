@@ -84,6 +84,8 @@ impl Arguments {
             key_schema: self.schema(Part::Key)?,
             value_schema: self.schema(Part::Value)?,
             start: self.offset.map(Start::Offset).or(self.since.map(Start::Time)).unwrap_or(Start::Oldest),
+            earliest_ms: self.since,
+            until_ms: self.until,
             partition: self.partition,
             key: self.key.clone(),
             key_scope: KeyScope::All,
@@ -105,11 +107,6 @@ impl Arguments {
             )));
         }
         Ok(schema)
-    }
-
-    /// Returns whether a record of this time is wanted. Producers set the times, so a log may have them in any order.
-    pub(super) fn covers(&self, timestamp: i64) -> bool {
-        self.since.is_none_or(|since| timestamp >= since) && self.until.is_none_or(|until| timestamp < until)
     }
 }
 

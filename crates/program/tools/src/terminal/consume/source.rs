@@ -117,7 +117,7 @@ impl<'a> Source<'a> {
     /// Returns whether the options leave out some records.
     pub(super) fn is_narrowed(&self) -> bool {
         let Source { query, arguments, .. } = self;
-        let has_range = query.start != Start::Oldest || arguments.last == Some(0) || !arguments.covers(i64::MAX);
+        let has_range = query.start != Start::Oldest || arguments.last == Some(0);
         query.is_narrowed() || query.partition.is_some() || has_range
     }
 
@@ -217,7 +217,7 @@ impl<'a> Source<'a> {
             let found = runtime.block_on(searches.find(client, &query, limits)).map_err(Failure::of)?;
             let new: Vec<_> = found.remarks.into_iter().filter(|it| !self.remarks.borrow().contains(it)).collect();
             new.into_iter().for_each(|remark| self.gap(remark));
-            for hit in found.hits.iter().filter(|hit| self.arguments.covers(hit.timestamp)) {
+            for hit in &found.hits {
                 starts.insert(hit.partition, hit.offset);
                 count -= 1;
             }
@@ -290,7 +290,8 @@ impl<'a> Source<'a> {
         schemas: &mut Option<Arc<TopicSchemas>>,
         reader: &mut dyn FnMut(Event<'_>) -> Outcome,
     ) -> Outcome {
-        if !self.arguments.covers(record.timestamp) {
+        // The matcher would leave this record out too, but only after its schemas were fetched.
+        if !self.query.covers(record.timestamp) {
             return Ok(ControlFlow::Continue(()));
         }
         if let Some(cache) = self.fetcher.searches.schemas() {
@@ -343,7 +344,8 @@ impl<'a> Source<'a> {
 }
 
 /// Returns the time for the next step of the search for the newest records.
-/// Each step begins by reading all partitions, which can take most of a short one, or all of it.
+/// Each step first reads all partitions, which can use up a short one. So the time doubles after a step without a hit.
+/// After a step without any progress, it doubles beyond its limit too, because the search would otherwise never end.
 fn next_step_time(time: Duration, has_advanced: bool, hits: usize) -> Duration {
     if !has_advanced || (hits == 0 && time < STEP_TIME_MAX) { time * 2 } else { time }
 }
