@@ -98,7 +98,7 @@ pub fn closed_bases(view: &View) -> Vec<Offset> {
 
 /// Returns whether a batch of this log can have the epoch. A follower stops at an epoch that is too high.
 pub(crate) fn has_plausible_epoch(view: &View, offset: Offset, epoch: LeaderEpoch) -> bool {
-    view.epoch_of(offset).and(view.latest_epoch()).is_none_or(|latest| (LeaderEpoch::UNKNOWN..=latest).contains(&epoch))
+    epoch >= LeaderEpoch::UNKNOWN && view.epoch_of(offset).and(view.latest_epoch()).is_none_or(|latest| epoch <= latest)
 }
 
 impl Verification {

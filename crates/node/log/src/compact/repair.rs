@@ -162,17 +162,18 @@ impl Repair {
     /// Returns whether an intact batch comes next in the replacement.
     fn is_wanted(&self, header: &BatchHeader<'_>, raw: &[u8]) -> io::Result<bool> {
         let ScopeState::Segment { position, has_gaps } = self.state else { return Ok(true) };
-        if self.view.epoch_of(header.last_offset()).unwrap_or(LeaderEpoch::UNKNOWN) != header.leader_epoch() {
-            return Ok(false);
-        }
-        if !has_gaps || planted::active(Bug::ForeignBatch) {
+        let has_known_epoch =
+            self.view.epoch_of(header.last_offset()).unwrap_or(LeaderEpoch::UNKNOWN) == header.leader_epoch();
+        if has_known_epoch && (!has_gaps || planted::active(Bug::ForeignBatch)) {
             let has_all_records = header.base_offset().plus(header.record_count().into()) == header.next_offset();
             return Ok(header.base_offset() <= self.next && has_all_records);
         }
-        // Two of these three parts identify a batch.
         let own = read_stored(self.view.home(), &self.originals[0], position, raw.len())?;
         let parts = [OFFSET_FIELD, CRC_FIELD, CRC_FIELD.end..raw.len()];
-        Ok(parts.into_iter().filter(|part| own.get(part.clone()) == raw.get(part.clone())).count() >= 2)
+        let [has_offset, has_crc, has_body] = parts.map(|part| own.get(part.clone()) == raw.get(part));
+        // Two of these three parts identify a batch. With its own offset it needs no known epoch, because a start may have taken
+        // the log's epochs from the damaged header.
+        Ok(if has_offset { has_crc || has_body } else { has_known_epoch && has_crc && has_body })
     }
 
     /// Returns whether the last batch has arrived. A compacted segment can end with a gap.

@@ -9,6 +9,7 @@ mod first_copy;
 mod flush;
 mod follow;
 mod gaps;
+mod header_epochs;
 mod journalled;
 mod new_copy;
 mod recall;

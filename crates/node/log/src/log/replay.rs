@@ -2,6 +2,7 @@
 
 use super::Log;
 use super::epoch_check::BatchEpochs;
+use super::header_epochs::HeaderEpochs;
 use crate::dir::names::FileKind;
 use crate::epochs::Epochs;
 use crate::producers::snapshot::{self, SnapshotError};
@@ -24,11 +25,6 @@ struct Step {
     epoch: LeaderEpoch,
     at: u64,
     size: usize,
-}
-
-/// Records the leader epoch of a batch if the batch is the first of that epoch. Returns whether it is.
-fn note_epoch(epochs: &mut Epochs, epoch: LeaderEpoch, base: Offset) -> bool {
-    epochs.latest().is_none_or(|latest| epoch > latest.epoch) && epochs.assign(epoch, base)
 }
 
 /// Returns the offsets of the producer snapshots among a directory's file names, in ascending order.
@@ -90,9 +86,10 @@ impl Log {
         let segments = self.view.segments();
         let first = segments.partition_point(|segment| segment.base() <= from).saturating_sub(1);
         let mut previous = self.view.epoch_before(Offset(from));
+        let mut headers = HeaderEpochs::default();
         for segment in segments.get(first..).unwrap_or_default() {
             if segment.size() > 0 {
-                self.replay_segment(segment, from, &mut previous)?;
+                self.replay_segment(segment, from, &mut previous, &mut headers)?;
             }
         }
         self.count_producers();
@@ -125,12 +122,13 @@ impl Log {
 
     pub(super) fn read_batch_epochs(&self) -> io::Result<BatchEpochs> {
         let mut found = BatchEpochs { epochs: Epochs::default(), is_sound: true, misfits: 0 };
+        let mut headers = HeaderEpochs::default();
         for segment in self.view.segments().iter().filter(|segment| segment.size() > 0) {
             let file = segment.log_file(self.home())?;
             let room = usize::try_from(segment.size()).unwrap_or(REPLAY).clamp(64, REPLAY);
             let mut scan = Scan::new(&*file, 0, segment.size(), vec![0; room]);
             while let Some((_, header)) = scan.next()? {
-                note_epoch(&mut found.epochs, header.leader_epoch(), header.offset());
+                headers.note(&mut found.epochs, header.leader_epoch(), header.offset());
                 found.is_sound &= found.epochs.latest().is_none_or(|latest| latest.epoch == header.leader_epoch());
                 found.misfits += usize::from(self.contradicts_epochs(&header));
             }
@@ -140,7 +138,13 @@ impl Log {
     }
 
     /// `previous` is the leader epoch of the batch that was replayed last.
-    fn replay_segment(&mut self, segment: &Segment, from: i64, previous: &mut Option<LeaderEpoch>) -> io::Result<()> {
+    fn replay_segment(
+        &mut self,
+        segment: &Segment,
+        from: i64,
+        previous: &mut Option<LeaderEpoch>,
+        headers: &mut HeaderEpochs,
+    ) -> io::Result<()> {
         let start = match segment.position_of(self.home(), from)? {
             Found::At(position) => position,
             Found::Behind | Found::Damaged(_) => return Ok(()),
@@ -165,7 +169,7 @@ impl Log {
             if step.next <= from {
                 continue;
             }
-            changed |= note_epoch(&mut epochs, step.epoch, Offset(step.base));
+            changed |= headers.note(&mut epochs, step.epoch, Offset(step.base));
             let before = previous.replace(step.epoch);
             if changes_cluster(step.epoch, || before) {
                 self.producers.forget_idle();

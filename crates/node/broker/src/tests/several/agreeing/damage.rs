@@ -6,8 +6,10 @@ use crate::tests::several::machines::reported;
 use crate::tests::several::planned::reassign;
 use ottla_host::disk::{Open, write_all_at};
 use ottla_host::planted::Bug;
+use ottla_log::dir::names::LEADER_EPOCHS;
 use ottla_metadata::ConfigResource;
 use ottla_sim::Sim;
+use ottla_wire::batch::StoredBatches;
 
 /// Brokers 1 and 2 have a closed segment with two values and an aborted transaction. Nothing is compacted.
 async fn written(sim: Sim, settings: &[(&'static str, &'static str)]) -> ReplicaWorld {
@@ -52,6 +54,34 @@ fn unread_damage_is_repaired_with_its_aborted_transactions() {
             erase_first_header(&world, 2);
             world.sleep(16).await;
             assert_eq!(world.dissenters(&[2, 1]).await, [0; 0]);
+        });
+    }
+}
+
+#[test]
+fn damaged_epoch_is_repaired_although_a_start_has_taken_the_epochs_from_the_batches() {
+    // The first byte of the epoch makes it negative, and the last one too high. Both values are the first of their epoch.
+    for (policy, value, byte) in
+        [(DELETE, "first", 12), (COMPACT, "first", 15), (COMPACT, "third", 12), (DELETE, "third", 15)]
+    {
+        Sim::run(1, async |sim: Sim| {
+            let world = written(sim, &[policy, VERIFY_OFTEN]).await;
+            world.elect(&[2, 1]).await;
+            world.put("c", Some("third")).await;
+            world.work(7).await;
+            world.cluster.stop_broker(1).await;
+            let (path, position) = world.find(1, value).unwrap();
+            let disk = world.cluster.broker(1).host().disk;
+            let intact = disk.read(&path, 1 << 20).unwrap().unwrap();
+            let sizes = StoredBatches::new(&intact).map(|batch| batch.unwrap().1.len());
+            let start =
+                sizes.scan(0, |end, size| Some(std::mem::replace(end, *end + size))).filter(|it| *it < position);
+            world.flip(1, &path, start.last().unwrap() + byte);
+            disk.remove_file(&path.with_file_name(LEADER_EPOCHS)).unwrap();
+            world.restart(1).await;
+            world.work(16).await;
+            assert!(world.files(1, ".log").contains(&(path, intact)), "byte {byte} of {value} is not repaired");
+            assert_eq!(world.dissenters(&[1, 2]).await, [0; 0], "byte {byte} of {value}");
         });
     }
 }
