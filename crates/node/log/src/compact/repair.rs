@@ -21,8 +21,9 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// The bytes of a batch that hold its base offset, and those that hold the checksum of all later ones.
+/// The bytes of a batch that hold its base offset, its leader epoch, and the checksum of all later bytes.
 const OFFSET_FIELD: Range<usize> = 0..8;
+const EPOCH_FIELD: Range<usize> = 12..16;
 const CRC_FIELD: Range<usize> = 17..21;
 
 /// What a repair replaces.
@@ -171,9 +172,17 @@ impl Repair {
         let own = read_stored(self.view.home(), &self.originals[0], position, raw.len())?;
         let parts = [OFFSET_FIELD, CRC_FIELD, CRC_FIELD.end..raw.len()];
         let [has_offset, has_crc, has_body] = parts.map(|part| own.get(part.clone()) == raw.get(part));
-        // Two of these three parts identify a batch. With its own offset it needs no known epoch, because a start may have taken
-        // the log's epochs from the damaged header.
-        Ok(if has_offset { has_crc || has_body } else { has_known_epoch && has_crc && has_body })
+        // A start may have taken the log's epochs from a damaged header. So the stored header counts too, if it can be right.
+        let own_epoch = own.get(EPOCH_FIELD).and_then(|field| field.try_into().ok()).map(i32::from_be_bytes);
+        let allows_epoch = own_epoch.map(LeaderEpoch).is_some_and(|epoch| {
+            epoch == header.leader_epoch() || !has_plausible_epoch(&self.view, header.base_offset(), epoch)
+        });
+        // Two of the three parts identify a batch.
+        Ok(if has_offset {
+            (has_known_epoch || allows_epoch) && (has_crc || has_body)
+        } else {
+            has_known_epoch && has_crc && has_body
+        })
     }
 
     /// Returns whether the last batch has arrived. A compacted segment can end with a gap.

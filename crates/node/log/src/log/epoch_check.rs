@@ -48,13 +48,18 @@ impl Log {
 
     /// Returns whether the first batch from `offset` on can be read, and contradicts the epochs.
     fn is_contradicted_at(&self, offset: Offset) -> bool {
+        self.has_header_at(offset, |header| self.contradicts_epochs(header))
+    }
+
+    /// Returns whether the header of the first batch from `offset` on can be read, and meets a condition.
+    pub(super) fn has_header_at(&self, offset: Offset, condition: impl Fn(&StoredHeader<'_>) -> bool) -> bool {
         let segments = self.view.segments();
         let segment = segments.iter().rev().find(|segment| segment.base() <= offset.0 && offset.0 < segment.end());
         let read = |segment: &Segment| -> io::Result<bool> {
             let position = segment.position_or_end(self.home(), offset.0)?;
             let file = segment.log_file(self.home())?;
             let mut scan = Scan::new(&*file, position, segment.size(), [0; HEADER_SIZE]);
-            Ok(scan.next()?.is_some_and(|(_, header)| self.contradicts_epochs(&header)))
+            Ok(scan.next()?.is_some_and(|(_, header)| condition(&header)))
         };
         segment.is_some_and(|segment| read(segment).unwrap_or(false))
     }

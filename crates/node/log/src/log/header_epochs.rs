@@ -1,7 +1,7 @@
 //! Takes the leader epochs of a log from its batch headers.
 //!
-//! No checksum covers that field, and an epoch that is too high would hide all later ones. Epochs never fall along a log, so
-//! two lower headers in a row overrule a single one before them. The scrub then finds that batch, and has it repaired.
+//! No checksum covers that field, and an epoch that is too high would hide all later ones. So two lower headers in a row overrule
+//! a single one before them, but only if no epoch begins or ends there. A guess at that border could make followers truncate wrongly.
 
 use crate::epochs::Epochs;
 use ottla_wire::ids::{LeaderEpoch, Offset};
@@ -9,7 +9,7 @@ use ottla_wire::ids::{LeaderEpoch, Offset};
 /// How well the headers that were read so far support the latest epoch.
 #[derive(Clone, Copy, Default)]
 pub(super) enum HeaderEpochs {
-    /// Several headers have it, or it was known before.
+    /// No header can overrule it, or there is none.
     #[default]
     Confirmed,
     /// Only the last header has it.
@@ -30,10 +30,12 @@ impl HeaderEpochs {
         };
         match std::mem::take(self) {
             HeaderEpochs::Unconfirmed if epoch < latest.epoch => *self = HeaderEpochs::Contested(epoch),
-            HeaderEpochs::Contested(lower) if epoch < latest.epoch => {
-                // The damaged batch gets the epoch of its successor. If that is wrong, a follower truncates too much and not too little.
+            HeaderEpochs::Contested(lower)
+                if epoch < latest.epoch
+                    && epochs.of_offset(latest.start.plus(-1)).is_none_or(|before| before == lower) =>
+            {
                 epochs.truncate_end(latest.start);
-                self.note(epochs, lower, latest.start);
+                epochs.assign(lower, latest.start);
                 self.note(epochs, epoch, base);
                 return true;
             }
@@ -61,23 +63,28 @@ mod tests {
     }
 
     #[test]
-    fn one_impossible_header_before_the_last_two_changes_the_epoch_of_no_other_batch() {
+    fn one_impossible_header_within_an_epoch_changes_the_epoch_of_no_batch() {
         const BATCHES: usize = 7;
         for rises in 0_u32..1 << BATCHES {
             let right = Vec::from_iter((1..=BATCHES).map(|count| (rises % (1 << count)).count_ones() as i32 + 1));
             assert_eq!(taken(&right), Vec::from_iter(right.iter().copied().map(Some)));
-            for (at, wrong) in (0..BATCHES - 2).flat_map(|at| [-256, 0, 256].map(|wrong| (at, wrong))) {
+            let inner = (1..BATCHES - 2).filter(|at| right[at - 1] == right[at + 1]);
+            for (at, wrong) in inner.flat_map(|at| [-256, 0, 256].map(|wrong| (at, wrong))) {
                 let mut headers = right.clone();
                 headers[at] = wrong;
-                let found = taken(&headers);
-                let is_right = |other: usize| other == at || found[other] == Some(right[other]);
-                assert!((0..BATCHES).all(is_right) && found[at] <= Some(right[at + 1]), "{headers:?}: {found:?}");
+                assert_eq!(taken(&headers), taken(&right), "{headers:?}");
             }
         }
     }
 
     #[test]
-    fn epoch_of_two_headers_is_never_overruled() {
+    fn first_header_is_overruled_by_the_two_after_it() {
+        assert_eq!(taken(&[256, 1, 2]), [1, 1, 2].map(Some));
+    }
+
+    #[test]
+    fn two_headers_and_one_between_two_epochs_are_never_overruled() {
         assert_eq!(taken(&[5, 5, 0, 0, 0]), [Some(5); 5]);
+        assert_eq!(taken(&[1, 256, 2, 2]), [1, 256, 256, 256].map(Some));
     }
 }

@@ -171,7 +171,9 @@ impl Log {
             }
             changed |= headers.note(&mut epochs, step.epoch, Offset(step.base));
             let before = previous.replace(step.epoch);
-            if changes_cluster(step.epoch, || before) {
+            // A jump that the next batch takes back is a damaged header. Forgetting the producers would let their retries in.
+            let falls_back = |next: &StoredHeader<'_>| !changes_cluster(next.leader_epoch(), || before);
+            if changes_cluster(step.epoch, || before) && !self.has_header_at(Offset(step.next), falls_back) {
                 self.producers.forget_idle();
             }
             if step.facts.producer_id >= 0 {

@@ -1,12 +1,13 @@
 //! Indexes, producer snapshots and leader epochs with one wrong bit.
 
-use super::recovery::file;
-use super::world::{NOW, World, append_all, batch, fill, mark, of, records, small, transactional};
-use crate::log::{Log, VerifySource};
+use super::recovery::{again, file};
+use super::world::{NOW, World, append_all, batch, fill, mark, of, producer, records, small, transactional};
+use crate::log::{Appended, Log, VerifySource};
 use crate::verify::{VerifyStep, closed_bases};
-use crate::{AbortedTransaction, ReadError};
+use crate::{AbortedTransaction, LogConfig, ReadError};
 use ottla_host::Disk as _;
 use ottla_host::disk::{Open, write_all_at};
+use ottla_sim::Crash;
 use ottla_wire::batch::ControlKind;
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::path::Path;
@@ -189,6 +190,28 @@ fn one_damaged_epoch_in_a_header_leaves_the_leader_epochs_alone() {
     // The last byte of the first batch's epoch.
     flip(&world, "00000000000000000000.log", 8 * 15);
     assert_eq!(world.open().view().epoch_of(Offset(0)), Some(LeaderEpoch(1)));
+}
+
+#[test]
+fn damaged_epoch_that_a_start_replays_costs_no_epoch_and_no_producer() {
+    for (crash, byte) in
+        [Crash::Process, Crash::Power].into_iter().flat_map(|crash| [12, 13, 15].map(|byte| (crash, byte)))
+    {
+        let world = World::new(LogConfig::default());
+        let mut log = world.create();
+        let first = batch(0, 10, 40, producer(7, 0, 0));
+        append_all(&mut log, std::slice::from_ref(&first));
+        fill(&mut log, 3);
+        drop(log);
+        flip(&world, "00000000000000000000.log", 8 * (first.len() + byte) + 6);
+        world.disk.open(&file("00000000000000000000.log"), Open::Write).unwrap().sync().unwrap();
+        [&file(""), file("").parent().unwrap()].iter().for_each(|dir| world.disk.sync_dir(dir).unwrap());
+        again(&world, crash);
+        let mut log = world.open();
+        assert_eq!([0, 10, 39].map(|at| log.view().epoch_of(Offset(at))), [Some(LeaderEpoch(1)); 3], "byte {byte}");
+        let out = append_all(&mut log, &[first]);
+        assert!(matches!(out[0], Appended::Duplicate { base_offset: Offset(0), .. }), "byte {byte}: {out:?}");
+    }
 }
 
 #[test]

@@ -60,9 +60,9 @@ fn unread_damage_is_repaired_with_its_aborted_transactions() {
 
 #[test]
 fn damaged_epoch_is_repaired_although_a_start_has_taken_the_epochs_from_the_batches() {
-    // The first byte of the epoch makes it negative, and the last one too high. Both values are the first of their epoch.
+    // The first byte of the epoch makes it negative, and the others too high. An epoch begins at "first" and at "third".
     for (policy, value, byte) in
-        [(DELETE, "first", 12), (COMPACT, "first", 15), (COMPACT, "third", 12), (DELETE, "third", 15)]
+        [(DELETE, "first", 12), (COMPACT, "first", 15), (COMPACT, "third", 12), (DELETE, "second", 13)]
     {
         Sim::run(1, async |sim: Sim| {
             let world = written(sim, &[policy, VERIFY_OFTEN]).await;
