@@ -20,7 +20,7 @@ use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduce
 use ottla_sim::{Node, Sim, seeds};
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::ids::Offset;
-use ottla_wire::{ApiVersion, Records};
+use ottla_wire::{ApiVersion, ErrorCode, Records};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 const SETTINGS: [(&str, &str); 5] = [
@@ -116,11 +116,16 @@ impl Scene {
 
     /// Sends a record once, and returns its offset if all replicas in sync have it.
     async fn write_on(&self, connection: &Connection, topic: &str, bytes: usize) -> Option<i64> {
+        self.try_write_on(connection, topic, bytes).await.ok()
+    }
+
+    async fn try_write_on(&self, connection: &Connection, topic: &str, bytes: usize) -> Result<i64, ErrorCode> {
         let batch = self.batch(bytes);
-        let reply = connection.call(&produce(topic, &batch), BY_NAME, self.sim.now() + 40 * SECOND).await.ok()?;
+        let reply = connection.call(&produce(topic, &batch), BY_NAME, self.sim.now() + 40 * SECOND).await;
+        let reply = reply.map_err(|_| ErrorCode::NETWORK_EXCEPTION)?;
         let response = reply.body().unwrap();
         let answer = &response.responses[0].partition_responses[0];
-        (answer.error_code == 0).then_some(answer.base_offset)
+        if answer.error_code == 0 { Ok(answer.base_offset) } else { Err(ErrorCode::from_code(answer.error_code)) }
     }
 
     async fn write(&self, bytes: usize) -> Option<i64> {

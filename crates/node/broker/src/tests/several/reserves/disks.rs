@@ -15,6 +15,7 @@ use ottla_messages::incremental_alter_configs::{
 };
 use ottla_messages::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_sim::{Sim, SimDisk};
+use ottla_wire::ErrorCode;
 use std::path::Path;
 
 const CAPACITY: u64 = 6 << 20;
@@ -27,6 +28,14 @@ fn fill(disk: &SimDisk, left: u64) {
     write_all_at(&*file, &vec![0; (free - left) as usize], file.len().unwrap()).unwrap();
 }
 
+fn fetch(fetch_offset: i64) -> FetchRequest<'static> {
+    let partitions = vec![FetchPartition { fetch_offset, partition_max_bytes: 1, ..Default::default() }];
+    FetchRequest {
+        topics: vec![FetchTopic { topic: "t".into(), partitions, ..Default::default() }],
+        ..Default::default()
+    }
+}
+
 impl Scene {
     async fn with_small_disks(sim: Sim) -> Scene {
         Scene::start(sim, |node| node.disk().set_capacity(CAPACITY)).await
@@ -36,18 +45,34 @@ impl Scene {
         self.nodes.iter().for_each(|node| fill(node.disk(), left));
     }
 
-    /// Writes until even small records are refused, and returns the number of acknowledged ones.
+    /// Writes until even small records are refused, and returns the number of stored ones.
+    ///
+    /// A leader may give up its partition while a record waits for the followers. That record is in doubt: the next leader may have it.
     async fn fill_with_records(&self) -> i64 {
         self.fill_from_outside(1 << 20);
-        let mut count = 0;
+        let mut possible_ends = 0..=0;
         for bytes in [50_000, 2_000, 10] {
-            while let Some(offset) = self.write(bytes).await {
-                assert_eq!(offset, count);
-                count += 1;
-            }
+            let error = loop {
+                match self.try_write_on(&self.connect(self.leader().await).await, "t", bytes).await {
+                    Ok(offset) => {
+                        assert!(possible_ends.contains(&offset), "{offset} is not in {possible_ends:?}");
+                        possible_ends = offset + 1..=offset + 1;
+                    }
+                    Err(error) => break error,
+                }
+            };
+            let in_doubt = i64::from(error != ErrorCode::KAFKA_STORAGE_ERROR);
+            possible_ends = *possible_ends.start()..=possible_ends.end() + in_doubt;
         }
         self.sim.sleep(10 * SECOND).await;
-        count
+        let end = self.until("the leader serves", async || self.high_watermark().await).await;
+        assert!(possible_ends.contains(&end), "{end} is not in {possible_ends:?}");
+        end
+    }
+
+    async fn high_watermark(&self) -> Option<i64> {
+        let reply = self.call(self.leader().await, 11, &fetch(0)).await?;
+        Some(reply.body().unwrap().responses[0].partitions[0].high_watermark).filter(|offset| *offset >= 0)
     }
 
     async fn usable_bytes(&self) -> i64 {
@@ -56,9 +81,7 @@ impl Scene {
     }
 
     async fn read(&self, fetch_offset: i64) -> Option<()> {
-        let partitions = vec![FetchPartition { fetch_offset, partition_max_bytes: 1, ..Default::default() }];
-        let topics = vec![FetchTopic { topic: "t".into(), partitions, ..Default::default() }];
-        let reply = self.call(self.leader().await, 11, &FetchRequest { topics, ..Default::default() }).await?;
+        let reply = self.call(self.leader().await, 11, &fetch(fetch_offset)).await?;
         reply.body().unwrap().responses[0].partitions[0].records.filter(|records| !records.bytes().is_empty()).map(drop)
     }
 
