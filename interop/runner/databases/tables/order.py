@@ -127,6 +127,19 @@ def key_with_a_null_is_changed_and_truncated_like_any_other(bench: Bench) -> Non
     assert bench.sql("select count(*) from labels") == [(2,)]
 
 
+def truncate_keeps_the_child_of_a_reloaded_row_whose_key_is_null(bench: Bench) -> None:
+    bench.sql("create table tags (id int unique, parent int unique); insert into tags values (null, 1), (1, 2), (2, 3)")
+    bench.sql("create table notes (id int primary key, parent int, foreign key (parent) references tags (parent) on delete cascade)")
+    settings = UPSERT | {"truncate.enabled": "true"}
+    send(bench, "notes", (None, (1, 1)), (None, (2, 2)))
+    bench.sink("notes", settings)
+    bench.wait_for_rows("select count(*) from notes", [(2,)])
+    send(bench, "tags", (None, None), (None, (1, 2)), (None, (None, 1)))
+    bench.sink("tags", settings)
+    bench.wait_for_rows("select * from tags order by parent", [(None, 1), (1, 2)])
+    assert bench.sql("select count(*) from notes") == [(2,)]
+
+
 def binlog_relies_on_the_cascades_of_the_target(bench: Bench) -> None:
     bench.sql("create table carts (id int primary key, parent int); insert into carts values (1, 0), (2, 0)")
     _child(bench, "goods", "carts", "(1, 1)")
@@ -246,5 +259,5 @@ STORIES = [
     move_that_a_cascade_of_the_binlog_has_overtaken_is_refused, rows_that_refer_to_each_other_are_deleted,
     rows_that_share_a_key_in_debeziums_records_all_stay, key_that_cannot_be_updated_changes_without_a_cascade,
     held_orphan_becomes_a_dead_letter_without_a_restart, first_record_of_a_restored_table_precedes_each_cascade,
-    key_with_a_null_is_changed_and_truncated_like_any_other,
+    key_with_a_null_is_changed_and_truncated_like_any_other, truncate_keeps_the_child_of_a_reloaded_row_whose_key_is_null,
 ]

@@ -252,7 +252,7 @@ impl<'a> RowSieve<'a> {
     /// Leaves the rows that later changes write again, because children of another partition may refer to them already.
     async fn truncate_unwritten(&mut self, truncate: &'a Change) -> Result<bool, Setback> {
         let later = self.changes.iter().filter(|it| it.offset > truncate.offset && it.row().0 == truncate.row().0);
-        let written = Vec::from_iter(later.filter(|it| it.action == Action::Write && !it.has_null_key));
+        let written = Vec::from_iter(later.filter(|it| it.action == Action::Write));
         if written.is_empty() || !truncate.has_complete_log || self.literals.options.mode != Mode::Upsert {
             return Ok(false);
         }

@@ -50,7 +50,7 @@ pub(super) struct Script<'a> {
     pub(super) requests: Vec<SqlRequest<'a>>,
     /// The versions of ties that the transaction checks, each as its query and result.
     pub(super) checked_ties: BTreeSet<(&'a str, &'a str)>,
-    /// Whether a check is likely to fail. Reading the catalogue can take milliseconds, so it is then worth a round trip to skip it.
+    /// Whether a check is likely to fail. Reading the catalogue can take milliseconds, so it then waits for the checks in a request of its own.
     pub(super) expects_refusal: bool,
 }
 
@@ -361,12 +361,16 @@ fn children_can_follow(new: &Change, old: &Change) -> bool {
 /// Returns the condition that a row has the key of one of these changes. `prefix` precedes the name of each column.
 fn has_keys(dialect: Dialect, prefix: &str, rows: &[&Change]) -> String {
     let key = rows[0].shape.key();
-    // In `(a,b) IN (…)`, MariaDB does not convert a text to the character set of its column, and finds no row or a wrong one.
+    // IN never finds a null. In `(a,b) IN (…)`, MariaDB also does not convert a text to the character set of its column, and
+    // finds no row or a wrong one. Such keys get a comparison each, which is slower.
     let has_unconverted_text =
         dialect == Dialect::MySql && key.len() > 1 && key.iter().any(|column| column.target.family == Family::Text);
-    // IN never finds a null. A list of comparisons is right in both cases, but slower.
-    if has_unconverted_text || rows.iter().any(|row| row.has_null_key) {
-        return format!("({})", list(rows, " OR ", |row| has_key(dialect, prefix, row)));
+    let (compared, listed): (Vec<&Change>, Vec<_>) =
+        rows.iter().partition(|row| has_unconverted_text || row.has_null_key);
+    if !compared.is_empty() {
+        let others = (!listed.is_empty()).then(|| has_keys(dialect, prefix, &listed));
+        let conditions = others.into_iter().chain(compared.into_iter().map(|row| has_key(dialect, prefix, row)));
+        return format!("({})", Vec::from_iter(conditions).join(" OR "));
     }
     let columns = list(key, ",", |column| format!("{prefix}{}", column.name));
     let keys = values(rows.iter().map(|row| row.key()));
