@@ -2,6 +2,7 @@
 //!
 //! No checksum covers that field, and an epoch that is too high would hide all later ones. So two lower headers in a row overrule
 //! a single one before them, but only if no epoch begins or ends there. A guess at that border could make followers truncate wrongly.
+//! The exception is a header without an earlier epoch. It gets the epoch of the next one, so that the scrub can find its damage.
 
 use crate::epochs::Epochs;
 use ottla_wire::ids::{LeaderEpoch, Offset};
