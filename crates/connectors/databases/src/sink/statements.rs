@@ -160,7 +160,7 @@ impl<'a> Script<'a> {
             (Action::Truncate, ..) => self.add_truncate(first, &[]),
             (Action::Delete, ..) => {
                 self.spare_children(rows);
-                self.push(self.delete(shape, rows));
+                self.push(format!("DELETE FROM {} WHERE {}", shape.table, has_keys(self.dialect, "", rows)));
             }
             (Action::Write, Mode::Insert, _) => self.push(self.insert(shape, rows)),
             (Action::Rekey, ..) => {
@@ -252,20 +252,6 @@ impl<'a> Script<'a> {
             changed => format!("UPDATE SET {changed}"),
         };
         format!(" ON CONFLICT ({}) DO {action}", list(shape.key(), ",", |column| column.name.clone()))
-    }
-
-    fn delete(&self, shape: &Shape, rows: &[&Change]) -> String {
-        let table = &shape.table;
-        match self.dialect {
-            Dialect::Postgres if !rows.iter().any(|row| row.has_null_key) => {
-                let names = list(shape.key(), ",", |column| column.name.clone());
-                let keys = values(rows.iter().map(|row| row.key()));
-                format!("DELETE FROM {table} t USING (VALUES {keys}) v({names}) WHERE {}", joined(shape))
-            }
-            Dialect::Postgres | Dialect::MySql => {
-                format!("DELETE FROM {table} WHERE {}", has_keys(self.dialect, "", rows))
-            }
-        }
     }
 
     /// Updates the available columns of one row. An upsert would write null for the others if the row were missing.
