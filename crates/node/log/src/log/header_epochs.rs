@@ -5,11 +5,20 @@
 //! The exception is a header without an earlier epoch. It gets the epoch of the next one, so that the scrub can find its damage.
 
 use crate::epochs::Epochs;
+use crate::producers::changes_cluster;
 use ottla_wire::ids::{LeaderEpoch, Offset};
 
-/// How well the headers that were read so far support the latest epoch.
+/// What the headers that were read so far say about the leader epochs.
+#[derive(Default)]
+pub(super) struct HeaderEpochs {
+    support: Support,
+    /// The epoch in the last header, whether or not it is damaged.
+    previous: Option<LeaderEpoch>,
+}
+
+/// How well the headers support the latest epoch.
 #[derive(Clone, Copy, Default)]
-pub(super) enum HeaderEpochs {
+enum Support {
     /// No header can overrule it, or there is none.
     #[default]
     Confirmed,
@@ -20,18 +29,29 @@ pub(super) enum HeaderEpochs {
 }
 
 impl HeaderEpochs {
+    /// Starts behind a batch with this epoch.
+    pub(super) fn after(previous: Option<LeaderEpoch>) -> HeaderEpochs {
+        HeaderEpochs { support: Support::Confirmed, previous }
+    }
+
+    /// Returns whether the next batch is from another cluster than the last one, if it has this epoch.
+    pub(super) fn changes_cluster(&self, epoch: LeaderEpoch) -> bool {
+        changes_cluster(epoch, || self.previous)
+    }
+
     /// Takes the header of the next batch. Returns whether `epochs` has changed.
     pub(super) fn note(&mut self, epochs: &mut Epochs, epoch: LeaderEpoch, base: Offset) -> bool {
+        self.previous = Some(epoch);
         if epoch.0 < 0 {
             return false;
         }
         let Some(latest) = epochs.latest().filter(|latest| epoch <= latest.epoch) else {
-            *self = HeaderEpochs::Unconfirmed;
+            self.support = Support::Unconfirmed;
             return epochs.assign(epoch, base);
         };
-        match std::mem::take(self) {
-            HeaderEpochs::Unconfirmed if epoch < latest.epoch => *self = HeaderEpochs::Contested(epoch),
-            HeaderEpochs::Contested(lower)
+        match std::mem::take(&mut self.support) {
+            Support::Unconfirmed if epoch < latest.epoch => self.support = Support::Contested(epoch),
+            Support::Contested(lower)
                 if epoch < latest.epoch
                     && epochs.of_offset(latest.start.plus(-1)).is_none_or(|before| before == lower) =>
             {
@@ -40,7 +60,7 @@ impl HeaderEpochs {
                 self.note(epochs, epoch, base);
                 return true;
             }
-            HeaderEpochs::Confirmed | HeaderEpochs::Unconfirmed | HeaderEpochs::Contested(_) => {}
+            Support::Confirmed | Support::Unconfirmed | Support::Contested(_) => {}
         }
         false
     }

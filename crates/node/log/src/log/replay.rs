@@ -6,7 +6,7 @@ use super::header_epochs::HeaderEpochs;
 use crate::dir::names::FileKind;
 use crate::epochs::Epochs;
 use crate::producers::snapshot::{self, SnapshotError};
-use crate::producers::{Facts, Producers, changes_cluster};
+use crate::producers::{Facts, Producers};
 use crate::segment::Segment;
 use crate::segment::aborted::AbortedTransaction;
 use crate::segment::lookup::Found;
@@ -85,11 +85,10 @@ impl Log {
     pub(super) fn replay(&mut self, from: i64) -> io::Result<()> {
         let segments = self.view.segments();
         let first = segments.partition_point(|segment| segment.base() <= from).saturating_sub(1);
-        let mut previous = self.view.epoch_before(Offset(from));
-        let mut headers = HeaderEpochs::default();
+        let mut headers = HeaderEpochs::after(self.view.epoch_before(Offset(from)));
         for segment in segments.get(first..).unwrap_or_default() {
             if segment.size() > 0 {
-                self.replay_segment(segment, from, &mut previous, &mut headers)?;
+                self.replay_segment(segment, from, &mut headers)?;
             }
         }
         self.count_producers();
@@ -137,14 +136,7 @@ impl Log {
         Ok(found)
     }
 
-    /// `previous` is the leader epoch of the batch that was replayed last.
-    fn replay_segment(
-        &mut self,
-        segment: &Segment,
-        from: i64,
-        previous: &mut Option<LeaderEpoch>,
-        headers: &mut HeaderEpochs,
-    ) -> io::Result<()> {
+    fn replay_segment(&mut self, segment: &Segment, from: i64, headers: &mut HeaderEpochs) -> io::Result<()> {
         let start = match segment.position_of(self.home(), from)? {
             Found::At(position) => position,
             Found::Behind | Found::Damaged(_) => return Ok(()),
@@ -169,13 +161,12 @@ impl Log {
             if step.next <= from {
                 continue;
             }
-            changed |= headers.note(&mut epochs, step.epoch, Offset(step.base));
-            let before = previous.replace(step.epoch);
             // A jump that the next batch takes back is a damaged header. Forgetting the producers would let their retries in.
-            let falls_back = |next: &StoredHeader<'_>| !changes_cluster(next.leader_epoch(), || before);
-            if changes_cluster(step.epoch, || before) && !self.has_header_at(Offset(step.next), falls_back) {
+            let falls_back = |next: &StoredHeader<'_>| !headers.changes_cluster(next.leader_epoch());
+            if headers.changes_cluster(step.epoch) && !self.has_header_at(Offset(step.next), falls_back) {
                 self.producers.forget_idle();
             }
+            changed |= headers.note(&mut epochs, step.epoch, Offset(step.base));
             if step.facts.producer_id >= 0 {
                 self.replay_producer(segment, &*file, step, &mut known)?;
             }

@@ -10,6 +10,7 @@ use ottla_log::dir::names::LEADER_EPOCHS;
 use ottla_metadata::ConfigResource;
 use ottla_sim::Sim;
 use ottla_wire::batch::StoredBatches;
+use std::path::PathBuf;
 
 /// Brokers 1 and 2 have a closed segment with two values and an aborted transaction. Nothing is compacted.
 async fn written(sim: Sim, settings: &[(&'static str, &'static str)]) -> ReplicaWorld {
@@ -25,6 +26,15 @@ async fn written(sim: Sim, settings: &[(&'static str, &'static str)]) -> Replica
 fn damage(world: &ReplicaWorld, id: usize, value: &str) {
     let (path, position) = world.find(id, value).unwrap();
     world.flip(id, &path, position);
+}
+
+/// Returns the file of the batch that has this value, and the position where the batch starts.
+fn find_batch(world: &ReplicaWorld, id: usize, value: &str) -> (PathBuf, usize) {
+    let (path, position) = world.find(id, value).unwrap();
+    let bytes = world.cluster.broker(id).host().disk.read(&path, 1 << 20).unwrap().unwrap();
+    let sizes = StoredBatches::new(&bytes).map(|batch| batch.unwrap().1.len());
+    let starts = sizes.scan(0, |end, size| Some(std::mem::replace(end, *end + size)));
+    (path, starts.filter(|start| *start < position).last().unwrap())
 }
 
 /// Leaves too little of the first batch to recognize it.
@@ -70,13 +80,10 @@ fn damaged_epoch_is_repaired_although_a_start_has_taken_the_epochs_from_the_batc
             world.put("c", Some("third")).await;
             world.work(7).await;
             world.cluster.stop_broker(1).await;
-            let (path, position) = world.find(1, value).unwrap();
+            let (path, start) = find_batch(&world, 1, value);
             let disk = world.cluster.broker(1).host().disk;
             let intact = disk.read(&path, 1 << 20).unwrap().unwrap();
-            let sizes = StoredBatches::new(&intact).map(|batch| batch.unwrap().1.len());
-            let start =
-                sizes.scan(0, |end, size| Some(std::mem::replace(end, *end + size))).filter(|it| *it < position);
-            world.flip(1, &path, start.last().unwrap() + byte);
+            world.flip(1, &path, start + byte);
             disk.remove_file(&path.with_file_name(LEADER_EPOCHS)).unwrap();
             world.restart(1).await;
             world.work(16).await;
@@ -84,6 +91,34 @@ fn damaged_epoch_is_repaired_although_a_start_has_taken_the_epochs_from_the_batc
             assert_eq!(world.dissenters(&[1, 2]).await, [0; 0], "byte {byte} of {value}");
         });
     }
+}
+
+#[test]
+fn repair_of_a_segment_takes_no_epoch_from_its_source_against_an_intact_header() {
+    Sim::run(1, async |sim: Sim| {
+        let world = written(sim, &[DELETE, VERIFY_OFTEN]).await;
+        world.elect(&[2, 1]).await;
+        world.put("c", Some("third")).await;
+        world.work(7).await;
+        let (path, _) = find_batch(&world, 1, "third");
+        let stored = || world.cluster.broker(1).host().disk.read(&path, 1 << 20).unwrap().unwrap();
+        let intact = stored();
+        let (source_path, start) = find_batch(&world, 2, "third");
+        let source = world.cluster.broker(2).host().disk.open(&source_path, Open::Write).unwrap();
+        let epoch_position = start as u64 + 12;
+        let right_epoch = source.read_new(4, epoch_position).unwrap();
+        // An earlier epoch is plausible, so the source does not notice this damage.
+        write_all_at(&*source, &0_i32.to_be_bytes(), epoch_position).unwrap();
+        damage(&world, 1, "third");
+        let damaged = stored();
+        world.sleep(16).await;
+        assert!(reported(&world.cluster, 1, "damaged t-0").await.is_some());
+        assert_eq!(stored(), damaged);
+
+        write_all_at(&*source, &right_epoch, epoch_position).unwrap();
+        world.sleep(120).await;
+        assert_eq!(stored(), intact);
+    });
 }
 
 #[test]
