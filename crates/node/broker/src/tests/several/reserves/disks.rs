@@ -16,10 +16,18 @@ use ottla_messages::incremental_alter_configs::{
 use ottla_messages::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_sim::{Sim, SimDisk};
 use ottla_wire::ErrorCode;
+use ottla_wire::batch::StoredBatches;
 use std::path::Path;
 
 const CAPACITY: u64 = 6 << 20;
 const OTHER: &str = "/other";
+/// After these errors, a record may be stored.
+const IN_DOUBT: [ErrorCode; 4] = [
+    ErrorCode::NOT_LEADER_OR_FOLLOWER,
+    ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND,
+    ErrorCode::REQUEST_TIMED_OUT,
+    ErrorCode::NETWORK_EXCEPTION,
+];
 
 /// Plays another program that leaves `left` bytes of a disk.
 fn fill(disk: &SimDisk, left: u64) {
@@ -50,23 +58,26 @@ impl Scene {
     /// A leader may give up its partition while a record waits for the followers. That record is in doubt: the next leader may have it.
     async fn fill_with_records(&self) -> i64 {
         self.fill_from_outside(1 << 20);
-        let mut possible_ends = 0..=0;
-        for bytes in [50_000, 2_000, 10] {
-            let error = loop {
-                match self.try_write_on(&self.connect(self.leader().await).await, "t", bytes).await {
-                    Ok(offset) => {
-                        assert!(possible_ends.contains(&offset), "{offset} is not in {possible_ends:?}");
-                        possible_ends = offset + 1..=offset + 1;
-                    }
-                    Err(error) => break error,
+        // Each batch has a size of its own, which identifies it.
+        let mut sent = Vec::new();
+        for least_bytes in [50_000, 2_000, 10] {
+            for bytes in least_bytes.. {
+                let outcome = self.try_write_on(&self.connect(self.leader().await).await, "t", bytes).await;
+                sent.push((self.batch(bytes).len(), outcome));
+                if outcome.is_err() {
+                    break;
                 }
-            };
-            let in_doubt = i64::from(error != ErrorCode::KAFKA_STORAGE_ERROR);
-            possible_ends = *possible_ends.start()..=possible_ends.end() + in_doubt;
+            }
         }
         self.sim.sleep(10 * SECOND).await;
         let end = self.until("the leader serves", async || self.high_watermark().await).await;
-        assert!(possible_ends.contains(&end), "{end} is not in {possible_ends:?}");
+        let mut stored = Vec::new();
+        for offset in 0..end {
+            stored.push(self.until("a record is read", async || self.read(offset).await).await);
+        }
+        sent.retain(|(size, outcome)| outcome.err().is_none_or(|it| IN_DOUBT.contains(&it) && stored.contains(size)));
+        assert_eq!(stored, Vec::from_iter(sent.iter().map(|(size, _)| *size)));
+        assert!((0..).zip(&sent).all(|(offset, (_, outcome))| outcome.ok().is_none_or(|it| it == offset)), "{sent:?}");
         end
     }
 
@@ -80,9 +91,11 @@ impl Scene {
         reply.body().unwrap().results[0].usable_bytes
     }
 
-    async fn read(&self, fetch_offset: i64) -> Option<()> {
+    /// Returns the size of the batch at this offset.
+    async fn read(&self, fetch_offset: i64) -> Option<usize> {
         let reply = self.call(self.leader().await, 11, &fetch(fetch_offset)).await?;
-        reply.body().unwrap().responses[0].partitions[0].records.filter(|records| !records.bytes().is_empty()).map(drop)
+        let body = reply.body().unwrap();
+        Some(StoredBatches::new(body.responses[0].partitions[0].records?.bytes()).next()?.unwrap().1.len())
     }
 
     async fn commit(&self) -> Option<()> {
