@@ -12,6 +12,7 @@ use ottla_client::{Client, Topic};
 use ottla_connector::class::{self, Invalid, below};
 use ottla_connector::context::Context;
 use ottla_connector::plugin::{Connector, Instance, Opened};
+use ottla_connector::progress::while_progressing;
 use ottla_host::properties::providers::Resolved;
 use ottla_host::reserves::MemoryUse;
 use ottla_host::setting::Effect;
@@ -233,7 +234,7 @@ impl Job {
         };
         // The call outlives the timeout, so that the fault can name its waits.
         let call = std::pin::pin!(panics::contain(call));
-        self.host().within(timeout, call).await.ok_or_else(hangs)??
+        while_progressing(self.host(), timeout, call).await.ok_or_else(hangs)??
     }
 
     pub(super) async fn open(&self) -> Done<Opened> {

@@ -22,6 +22,8 @@ pub mod pattern;
 #[doc(hidden)]
 pub mod plugin;
 #[doc(hidden)]
+pub mod progress;
+#[doc(hidden)]
 pub mod refusals;
 #[doc(hidden)]
 pub mod secrets;

@@ -230,13 +230,13 @@ def held_orphan_becomes_a_dead_letter_without_a_restart(bench: Bench) -> None:
 
 
 def bulk_delete_gets_the_updates_of_its_children_behind_it(bench: Bench) -> None:
-    """More deletes wait than one attempt usually postpones."""
+    """More deletes wait than one attempt usually postpones, and an attempt outlasts the timeout for a call that hangs."""
     bosses = range(1, 1051)
     bench.sql("create table clerks (id int primary key, parent int, foreign key (parent) references clerks (id) on delete set null)")
     _send_transactions(bench, "clerks", [
         [*((None, (key, None)) for key in bosses), *((None, (-key, key)) for key in bosses)],
         [*(((key, None), None) for key in bosses), *(((-key, key), (-key, None)) for key in bosses)]], "postgresql")
-    bench.sink("clerks", UPSERT)
+    bench.sink("clerks", UPSERT | {"task.progress.timeout.ms": "2000"})
     bench.wait_for_rows("select count(*), count(parent), max(id) from clerks", [(len(bosses), 0, -1)])
 
 
