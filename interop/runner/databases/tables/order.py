@@ -229,15 +229,29 @@ def held_orphan_becomes_a_dead_letter_without_a_restart(bench: Bench) -> None:
     assert f"{bench.prefix}strays-0: the target rejects" not in bench.worker.log.read_text()
 
 
-def bulk_delete_gets_the_updates_of_its_children_behind_it(bench: Bench) -> None:
-    """More deletes wait than one attempt usually postpones, and an attempt outlasts the timeout for a call that hangs."""
-    bosses = range(1, 1051)
-    bench.sql("create table clerks (id int primary key, parent int, foreign key (parent) references clerks (id) on delete set null)")
-    _send_transactions(bench, "clerks", [
+def _delete_bosses(bench: Bench, name: str, count: int, settings: dict[str, str]) -> None:
+    """The log has all deletes before the updates of their children."""
+    bosses = range(1, count + 1)
+    _send_transactions(bench, name, [
         [*((None, (key, None)) for key in bosses), *((None, (-key, key)) for key in bosses)],
         [*(((key, None), None) for key in bosses), *(((-key, key), (-key, None)) for key in bosses)]], "postgresql")
-    bench.sink("clerks", UPSERT | {"task.progress.timeout.ms": "2000"})
-    bench.wait_for_rows("select count(*), count(parent), max(id) from clerks", [(len(bosses), 0, -1)])
+    bench.sink(name, UPSERT | settings)
+    bench.wait_for_rows(f"select count(*), count(parent), max(id) from {name}", [(count, 0, -1)])
+
+
+def bulk_delete_gets_the_updates_of_its_children_behind_it(bench: Bench) -> None:
+    """More deletes wait than one attempt usually postpones."""
+    bench.sql("create table clerks (id int primary key, parent int, foreign key (parent) references clerks (id) on delete set null)")
+    _delete_bosses(bench, "clerks", 1050, {})
+
+
+def bulk_delete_on_a_slow_database_outlasts_the_progress_timeout(bench: Bench) -> None:
+    if not bench.is_postgres:
+        return
+    bench.sql("create table aides (id int primary key, parent int references aides on delete set null)")
+    bench.sql("create function dawdle() returns trigger language plpgsql as 'begin perform pg_sleep(0.1); return null; end'")
+    bench.sql("create trigger slow before delete on aides for each statement execute function dawdle()")
+    _delete_bosses(bench, "aides", 20, {"task.progress.timeout.ms": "5000"})
 
 
 def replica_role_copies_tables_that_refer_to_each_other(bench: Bench) -> None:
@@ -254,6 +268,7 @@ def replica_role_copies_tables_that_refer_to_each_other(bench: Bench) -> None:
 
 
 STORIES = [
+    bulk_delete_on_a_slow_database_outlasts_the_progress_timeout,
     bulk_delete_gets_the_updates_of_its_children_behind_it, replica_role_copies_tables_that_refer_to_each_other,
     delete_waits_for_the_connector_of_its_children, truncate_keeps_the_children_of_reloaded_rows, binlog_relies_on_the_cascades_of_the_target,
     move_that_a_cascade_of_the_binlog_has_overtaken_is_refused, rows_that_refer_to_each_other_are_deleted,

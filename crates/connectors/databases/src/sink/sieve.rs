@@ -15,7 +15,6 @@ use super::statements::{KeyUpdate, Script};
 use super::ties::Tie;
 use super::transaction::{BlockedChange, Leftovers, Rejection, Setback, apply};
 use crate::connection::{Cause, Dialect, Failure, Session, Violation};
-use ottla_connector::progress::report_progress;
 use ottla_connector::refusals::Refusals;
 use ottla_host::CollectTree;
 use std::collections::BTreeSet;
@@ -165,8 +164,6 @@ impl<'a> RowSieve<'a> {
         }
         script.push_after_checks("RELEASE SAVEPOINT part; SAVEPOINT part".to_owned());
         let result = apply(self.session, &script).await;
-        // A bulk delete takes several requests for each row. A restart would begin them again, and so never finish.
-        report_progress();
         self.has_failed = result.is_err();
         match result {
             Ok(()) => {

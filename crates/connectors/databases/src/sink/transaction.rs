@@ -3,6 +3,7 @@
 use super::change::{Action, Change};
 use super::statements::{ResultCheck, Script};
 use crate::connection::{Cause, Dialect, Failure, Session, Violation};
+use ottla_connector::progress::report_progress;
 use ottla_connector::refusals::{Effect, Refusals};
 use std::collections::BTreeSet;
 
@@ -113,7 +114,10 @@ pub(super) async fn apply(session: &mut Session, script: &Script<'_>) -> Result<
     let mut lost_moves = Vec::new();
     for request in &script.requests {
         session.check_size(&request.text)?;
-        let mut results = session.texts(&request.text).await?.into_iter();
+        let answer = session.texts(&request.text).await;
+        // A bulk delete can take several requests for each row. A restart would begin them again, and so never finish.
+        report_progress();
+        let mut results = answer?.into_iter();
         for check in &request.checks {
             let [result] = results.next().unwrap_or_default();
             match check {
