@@ -184,10 +184,11 @@ impl Link {
 
     /// Asks the source where its log parts from each of ours.
     async fn align(&mut self, connection: &Connection) -> Result<(), Trouble> {
-        let mut ends = requests::epoch_ends(&self.around, connection, &Vec::from_iter(&self.aligning)).await?;
+        let ends = requests::epoch_ends(&self.around, connection, &Vec::from_iter(&self.aligning)).await?;
         for mut held in std::mem::take(&mut self.aligning) {
             let partition = &held.copy.partition;
-            let end = match known_end(ends.remove(&(partition.topic().to_string(), partition.index().0))) {
+            // After two quick changes of state, a partition is listed twice. Its outdated entry must leave the answer to the other.
+            let end = match known_end(ends.get(&(partition.topic().to_string(), partition.index().0)).copied()) {
                 Ok(end) => end,
                 Err(code) => {
                     held.give_up(&refused(code));
@@ -219,10 +220,10 @@ impl Link {
 
     /// Asks for the log start of the partitions whose fetch offset the source has refused.
     async fn bound(&mut self, connection: &Connection) -> Result<(), Trouble> {
-        let mut starts = requests::starts(&self.around, connection, &self.out_of_range).await?;
+        let starts = requests::starts(&self.around, connection, &self.out_of_range).await?;
         for held in std::mem::take(&mut self.out_of_range) {
             let key = (held.copy.partition.topic().to_string(), held.copy.partition.index().0);
-            match starts.remove(&key).unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR)) {
+            match starts.get(&key).copied().unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR)) {
                 Ok(start) => {
                     let step = held.decide(|follower, log| follower.out_of_range(log, start));
                     self.begin(held, step, Bytes::new());
@@ -246,10 +247,10 @@ impl Link {
         let results = try_pipelined(probes).await?;
         let empty = Vec::from_iter(silent.into_iter().zip(results).filter_map(|((id, _), data)| Some((id, data?))));
         let asked = Vec::from_iter(empty.iter().map(|(id, _)| &self.fetching[id]));
-        let mut ends = requests::epoch_ends(&self.around, connection, &asked).await?;
+        let ends = requests::epoch_ends(&self.around, connection, &asked).await?;
         for (id, source) in empty {
             let held = &self.fetching[&id];
-            let end = ends.remove(&(held.copy.partition.topic().to_string(), id.index.0));
+            let end = ends.get(&(held.copy.partition.topic().to_string(), id.index.0)).copied();
             if let Ok(last) = known_end(end).map(|end| end.map(|it| (it.epoch, it.end)))
                 && let Some(filler) = held.decide(|follower, log| follower.filler(log, source.watermark, last))
                 && let Some(held) = self.take_out(id)

@@ -44,6 +44,12 @@ fn ten_rounds_of_failover_and_failback() {
     Sim::run(1, async |sim| Box::pin(rounds(sim, [1, 1], 10)).await);
 }
 
+/// With this seed, a copy with a diverged end is resumed and drained within one request to its source.
+#[test]
+fn two_quick_changes_of_state_leave_a_diverged_copy_recoverable() {
+    Sim::run(2_963_395_093_007, run);
+}
+
 async fn rounds(sim: Sim, sizes: [usize; 2], count: usize) -> Totals {
     // A single node keeps its acknowledged records through a power loss only with durable acks.
     let further = |size| if size == 1 { "ottla.durable.acks=true" } else { "" };
