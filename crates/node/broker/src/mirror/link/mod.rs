@@ -187,8 +187,7 @@ impl Link {
         let ends = requests::epoch_ends(&self.around, connection, &Vec::from_iter(&self.aligning)).await?;
         for mut held in std::mem::take(&mut self.aligning) {
             let partition = &held.copy.partition;
-            // After two quick changes of state, a partition is listed twice. Its outdated entry must leave the answer to the other.
-            let end = match known_end(ends.get(&(partition.topic().to_string(), partition.index().0)).copied()) {
+            let end = match known_end(ends.of(&held)) {
                 Ok(end) => end,
                 Err(code) => {
                     held.give_up(&refused(code));
@@ -222,8 +221,7 @@ impl Link {
     async fn bound(&mut self, connection: &Connection) -> Result<(), Trouble> {
         let starts = requests::starts(&self.around, connection, &self.out_of_range).await?;
         for held in std::mem::take(&mut self.out_of_range) {
-            let key = (held.copy.partition.topic().to_string(), held.copy.partition.index().0);
-            match starts.get(&key).copied().unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR)) {
+            match starts.of(&held).unwrap_or(Err(requests::UNANSWERED)) {
                 Ok(start) => {
                     let step = held.decide(|follower, log| follower.out_of_range(log, start));
                     self.begin(held, step, Bytes::new());
@@ -250,8 +248,7 @@ impl Link {
         let ends = requests::epoch_ends(&self.around, connection, &asked).await?;
         for (id, source) in empty {
             let held = &self.fetching[&id];
-            let end = ends.get(&(held.copy.partition.topic().to_string(), id.index.0)).copied();
-            if let Ok(last) = known_end(end).map(|end| end.map(|it| (it.epoch, it.end)))
+            if let Ok(last) = known_end(ends.of(held)).map(|end| end.map(|it| (it.epoch, it.end)))
                 && let Some(filler) = held.decide(|follower, log| follower.filler(log, source.watermark, last))
                 && let Some(held) = self.take_out(id)
             {

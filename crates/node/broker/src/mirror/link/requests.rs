@@ -31,8 +31,27 @@ const EARLIEST: i64 = -2;
 const PROBE_BYTES: i32 = 1 << 16;
 const PROBE_WAIT_MS: i32 = 100;
 
+/// The result of a partition that was asked about, but is missing from the response.
+pub(super) const UNANSWERED: ErrorCode = ErrorCode::UNKNOWN_SERVER_ERROR;
+
 /// Results by topic and partition.
-pub(super) type Results<T> = BTreeMap<(String, i32), Result<T, ErrorCode>>;
+pub(super) struct Results<T>(BTreeMap<(String, i32), Result<T, ErrorCode>>);
+
+impl<T: Copy> Results<T> {
+    fn new() -> Results<T> {
+        Results(BTreeMap::new())
+    }
+
+    fn insert(&mut self, topic: &str, partition: i32, result: Result<T, ErrorCode>) {
+        self.0.insert((topic.to_owned(), partition), result);
+    }
+
+    /// A result is never removed, because a partition is held twice after two quick changes of its state.
+    pub(super) fn of(&self, held: &Held) -> Option<Result<T, ErrorCode>> {
+        let partition = &held.copy.partition;
+        self.0.get(&(partition.topic().to_string(), partition.index().0)).copied()
+    }
+}
 
 /// How the source names a topic.
 pub(super) struct Named {
@@ -79,18 +98,20 @@ fn result<T>(code: i16, value: T) -> Result<T, ErrorCode> {
     if code == 0 { Ok(value) } else { Err(ErrorCode::from_code(code)) }
 }
 
-/// Asks where an epoch ends in each partition.
+/// Asks where an epoch ends in each partition. Only a partition that was not asked about has no result.
 pub(super) async fn epoch_ends(
     around: &Around,
     connection: &Connection,
     asked: &[&Held],
 ) -> Result<Results<EpochEnd>, Trouble> {
     let mut topics: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    let mut ends = Results::new();
     for held in asked {
         let Some(Some(epoch)) = held.decide(|follower, log| follower.question(log)) else { continue };
         let (partition, current_leader_epoch) = (held.copy.partition.index().0, held.route.epoch.0);
         let one = OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch: epoch.0 };
         topics.entry(held.copy.partition.topic()).or_default().push(one);
+        ends.insert(held.copy.partition.topic(), partition, Err(UNANSWERED));
     }
     if topics.is_empty() || connection.versions(ApiKey::OffsetForLeaderEpoch).is_none() {
         return Ok(Results::new());
@@ -98,11 +119,10 @@ pub(super) async fn epoch_ends(
     let topics = topics.into_iter().map(|(name, partitions)| OffsetForLeaderTopic { topic: name.into(), partitions });
     let request = OffsetForLeaderEpochRequest { replica_id: CONSUMER, topics: topics.collect() };
     let reply = call(around, connection, &request, None).await?;
-    let mut ends = Results::new();
     for topic in reply.body().map_err(|error| unreachable(&error))?.topics {
         for one in topic.partitions {
             let end = EpochEnd { epoch: LeaderEpoch(one.leader_epoch), end: Offset(one.end_offset) };
-            ends.insert((topic.topic.to_string(), one.partition), result(one.error_code, end));
+            ends.insert(&topic.topic, one.partition, result(one.error_code, end));
         }
     }
     Ok(ends)
@@ -136,7 +156,7 @@ pub(super) async fn starts(
     let mut starts = Results::new();
     for topic in reply.body().map_err(|error| unreachable(&error))?.topics {
         for one in topic.partitions {
-            starts.insert((topic.name.to_string(), one.partition_index), result(one.error_code, Offset(one.offset)));
+            starts.insert(&topic.name, one.partition_index, result(one.error_code, Offset(one.offset)));
         }
     }
     Ok(starts)
