@@ -12,7 +12,7 @@ use ottla_client::{Client, Topic};
 use ottla_connector::class::{self, Invalid, below};
 use ottla_connector::context::Context;
 use ottla_connector::plugin::{Connector, Instance, Opened};
-use ottla_connector::progress::while_progressing;
+use ottla_connector::progress::ProgressWatch;
 use ottla_host::properties::providers::Resolved;
 use ottla_host::reserves::MemoryUse;
 use ottla_host::setting::Effect;
@@ -167,6 +167,7 @@ pub(super) struct Job {
     /// The time after which a value of a provider expires.
     pub(super) lifetime: Option<Duration>,
     resolved: Arc<Resolved>,
+    progress: ProgressWatch,
 }
 
 impl Job {
@@ -192,7 +193,15 @@ impl Job {
             secrets: vec![resolved.clone(), shared.worker.clone()],
             waits: Default::default(),
         };
-        Ok(Job { shared: shared.clone(), context, common, limits, lifetime: None, resolved })
+        Ok(Job {
+            shared: shared.clone(),
+            context,
+            common,
+            limits,
+            lifetime: None,
+            resolved,
+            progress: ProgressWatch::default(),
+        })
     }
 
     /// Returns the class of a connector that does not run in Java.
@@ -234,7 +243,7 @@ impl Job {
         };
         // The call outlives the timeout, so that the fault can name its waits.
         let call = std::pin::pin!(panics::contain(call));
-        while_progressing(self.host(), timeout, call).await.ok_or_else(hangs)??
+        self.progress.watch(self.host(), timeout, call).await.ok_or_else(hangs)??
     }
 
     pub(super) async fn open(&self) -> Done<Opened> {

@@ -3,10 +3,13 @@
 use ottla_host::Host;
 use std::cell::Cell;
 use std::pin::pin;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
+/// A call is checked so often within its timeout.
+const CHECKS: u32 = 4;
+
 tokio::task_local! {
-    /// Each call has its own flag, so a busy partition does not hide another one that hangs.
     static HAS_PROGRESSED: Cell<bool>;
 }
 
@@ -16,42 +19,81 @@ pub fn report_progress() {
     _ = HAS_PROGRESSED.try_with(|flag| flag.set(true));
 }
 
-/// Awaits `call` for one `period` after another. Returns None after a period in which it has reported no progress.
-pub async fn while_progressing<T>(host: &Host, period: Duration, call: impl Future<Output = T>) -> Option<T> {
-    let mut call = pin!(call);
-    let watch = async {
-        loop {
-            let result = host.within(period, &mut call).await;
-            if result.is_some() || !HAS_PROGRESSED.with(Cell::take) {
-                return result;
+/// Watches the calls of one task. The progress of a long call counts for all, because they may wait for its connection or its locks.
+/// A short call ends before its first check, so a busy partition does not hide another one that hangs.
+#[derive(Default)]
+pub struct ProgressWatch {
+    /// The number of checks that have found progress.
+    advances: AtomicU64,
+}
+
+impl ProgressWatch {
+    /// Awaits `call`. Returns None if no long call has progressed for the time of `timeout`.
+    pub async fn watch<T>(&self, host: &Host, timeout: Duration, call: impl Future<Output = T>) -> Option<T> {
+        let mut call = pin!(call);
+        let checks = async {
+            let (mut seen, mut quiet_checks) = (self.advances.load(Relaxed), 0);
+            while quiet_checks < CHECKS {
+                if let Some(result) = host.within(timeout / CHECKS, &mut call).await {
+                    return Some(result);
+                }
+                self.advances.fetch_add(HAS_PROGRESSED.with(Cell::take).into(), Relaxed);
+                let advances = self.advances.load(Relaxed);
+                quiet_checks = if advances == seen { quiet_checks + 1 } else { 0 };
+                seen = advances;
             }
-        }
-    };
-    HAS_PROGRESSED.scope(Cell::new(false), watch).await
+            None
+        };
+        HAS_PROGRESSED.scope(Cell::new(false), checks).await
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{report_progress, while_progressing};
-    use crate::host;
-    use std::future::{pending, poll_fn};
-    use std::task::Poll;
+    use super::{ProgressWatch, report_progress};
+    use ottla_host::Host;
+    use ottla_sim::Sim;
+    use std::future::pending;
     use std::time::Duration;
 
-    #[tokio::test]
-    async fn only_the_call_that_keeps_reporting_outlasts_the_period() {
-        let (host, period) = (host(), Duration::from_millis(1));
-        let end = host.clock.monotonic() + 50 * period;
-        // The end of each period polls the call, so no period is without a report, however slow the machine is.
-        let busy = poll_fn(|_| {
+    const TIMEOUT: Duration = Duration::from_secs(60);
+
+    /// Takes so many steps of 10 s.
+    async fn work(host: &Host, steps: u32) {
+        for _ in 0..steps {
+            host.sleep(Duration::from_secs(10)).await;
             report_progress();
-            if host.clock.monotonic() < end { Poll::Pending } else { Poll::Ready(()) }
+        }
+    }
+
+    /// Returns the seconds after which a call that hangs is given up, while `other` runs in the same task.
+    fn seconds_until_given_up(other: impl AsyncFn(&ProgressWatch, &Host)) -> u64 {
+        let run = Sim::run(0, async |sim: Sim| {
+            let (host, watch, start) = (sim.node("worker").host(), ProgressWatch::default(), sim.now());
+            let hanging = async {
+                assert_eq!(watch.watch(&host, TIMEOUT, pending::<()>()).await, None);
+                (sim.now() - start).as_secs()
+            };
+            tokio::join!(hanging, other(&watch, &host)).0
         });
-        let hanging = async {
-            report_progress();
-            pending::<()>().await;
-        };
-        let results = tokio::join!(while_progressing(&host, period, busy), while_progressing(&host, period, hanging));
-        assert_eq!(results, (Some(()), None));
+        run.answer
+    }
+
+    #[test]
+    fn short_calls_do_not_hide_one_that_hangs() {
+        let seconds = seconds_until_given_up(async |watch, host| {
+            for _ in 0..30 {
+                assert_eq!(watch.watch(host, TIMEOUT, work(host, 1)).await, Some(()));
+            }
+        });
+        assert_eq!(seconds, 60);
+    }
+
+    #[test]
+    fn long_call_that_progresses_goes_on_and_the_others_wait_for_it() {
+        let seconds = seconds_until_given_up(async |watch, host| {
+            assert_eq!(watch.watch(host, TIMEOUT, work(host, 61)).await, Some(()));
+        });
+        assert!((660..=675).contains(&seconds), "{seconds}");
     }
 }

@@ -229,29 +229,33 @@ def held_orphan_becomes_a_dead_letter_without_a_restart(bench: Bench) -> None:
     assert f"{bench.prefix}strays-0: the target rejects" not in bench.worker.log.read_text()
 
 
-def _delete_bosses(bench: Bench, name: str, count: int, settings: dict[str, str]) -> None:
-    """The log has all deletes before the updates of their children."""
-    bosses = range(1, count + 1)
+def _send_deletes_before_their_cascades(bench: Bench, name: str, bosses: range) -> None:
     _send_transactions(bench, name, [
         [*((None, (key, None)) for key in bosses), *((None, (-key, key)) for key in bosses)],
         [*(((key, None), None) for key in bosses), *(((-key, key), (-key, None)) for key in bosses)]], "postgresql")
-    bench.sink(name, UPSERT | settings)
-    bench.wait_for_rows(f"select count(*), count(parent), max(id) from {name}", [(count, 0, -1)])
 
 
 def bulk_delete_gets_the_updates_of_its_children_behind_it(bench: Bench) -> None:
     """More deletes wait than one attempt usually postpones."""
     bench.sql("create table clerks (id int primary key, parent int, foreign key (parent) references clerks (id) on delete set null)")
-    _delete_bosses(bench, "clerks", 1050, {})
+    _send_deletes_before_their_cascades(bench, "clerks", range(1, 1051))
+    bench.sink("clerks", UPSERT)
+    bench.wait_for_rows("select count(*), count(parent), max(id) from clerks", [(1050, 0, -1)])
 
 
 def bulk_delete_on_a_slow_database_outlasts_the_progress_timeout(bench: Bench) -> None:
+    """Two partitions share one connection, so one of them also waits for longer than the timeout."""
     if not bench.is_postgres:
         return
     bench.sql("create table aides (id int primary key, parent int references aides on delete set null)")
     bench.sql("create function dawdle() returns trigger language plpgsql as 'begin perform pg_sleep(0.1); return null; end'")
     bench.sql("create trigger slow before delete on aides for each statement execute function dawdle()")
-    _delete_bosses(bench, "aides", 20, {"task.progress.timeout.ms": "5000"})
+    _send_deletes_before_their_cascades(bench, "aides", range(1, 21))
+    _send_deletes_before_their_cascades(bench, "helpers", range(21, 41))
+    bench.sink("aides", UPSERT | {"topics": f"{bench.prefix}aides,{bench.prefix}helpers", "connection.pool.max_size": "1",
+                                  "task.progress.timeout.ms": "8000"})
+    bench.wait_for_rows("select count(*), count(parent), max(id) from aides", [(40, 0, -1)])
+    assert "task.progress.timeout.ms=8000" not in bench.worker.log.read_text()
 
 
 def replica_role_copies_tables_that_refer_to_each_other(bench: Bench) -> None:
