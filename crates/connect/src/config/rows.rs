@@ -100,7 +100,7 @@ settings! {
         pub(crate) restarts_max: i64 = Setting::new("errors.restart.max", Kind::Long, "-1")
             .valid(Valid::AtLeast(-1)).internal().doc("Maximum number of consecutive restarts of a task; -1 for no limit. With 0, a failed task stays failed, as in Kafka."),
         pub(crate) progress_timeout: Duration = Setting::new("task.progress.timeout.ms", Kind::Long, "60000")
-            .valid(Valid::AtLeast(1)).internal().doc("A task fails if a call into its connector makes no progress for this long."),
+            .valid(Valid::AtLeast(1)).internal().doc("A task fails if a call into its connector takes this long, and none of its long calls has progressed meanwhile."),
         pub(crate) buffer_bytes: usize = Setting::new("task.buffer.bytes", Kind::Int, "33554432")
             .valid(Valid::AtLeast(2 << 20)).internal()
             .doc("Bounds a task's polled records, and is the default of `buffer.memory` and `fetch.max.bytes`."),

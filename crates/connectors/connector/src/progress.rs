@@ -33,18 +33,29 @@ impl ProgressWatch {
         let mut call = pin!(call);
         let checks = async {
             let (mut seen, mut quiet_checks) = (self.advances.load(Relaxed), 0);
-            while quiet_checks < CHECKS {
-                if let Some(result) = host.within(timeout / CHECKS, &mut call).await {
-                    return Some(result);
-                }
-                self.advances.fetch_add(HAS_PROGRESSED.with(Cell::take).into(), Relaxed);
-                let advances = self.advances.load(Relaxed);
+            let mut result = host.within(timeout / CHECKS, &mut call).await;
+            // A long call publishes its progress at each check and at its end.
+            while result.is_none() {
+                let advances = self.publish();
                 quiet_checks = if advances == seen { quiet_checks + 1 } else { 0 };
+                if quiet_checks == CHECKS {
+                    break;
+                }
+                result = host.within(timeout / CHECKS, &mut call).await;
                 seen = advances;
+                if result.is_some() {
+                    self.publish();
+                }
             }
-            None
+            result
         };
         HAS_PROGRESSED.scope(Cell::new(false), checks).await
+    }
+
+    /// Counts the progress of the running call since its last check. Returns the new count.
+    fn publish(&self) -> u64 {
+        self.advances.fetch_add(HAS_PROGRESSED.with(Cell::take).into(), Relaxed);
+        self.advances.load(Relaxed)
     }
 }
 
@@ -90,10 +101,22 @@ mod tests {
     }
 
     #[test]
+    fn long_call_that_progresses_only_at_its_end_extends_the_others() {
+        let seconds = seconds_until_given_up(async |watch, host| {
+            let call = async {
+                host.sleep(Duration::from_secs(30)).await;
+                work(host, 1).await;
+            };
+            assert_eq!(watch.watch(host, TIMEOUT, call).await, Some(()));
+        });
+        assert_eq!(seconds, 105);
+    }
+
+    #[test]
     fn long_call_that_progresses_goes_on_and_the_others_wait_for_it() {
         let seconds = seconds_until_given_up(async |watch, host| {
             assert_eq!(watch.watch(host, TIMEOUT, work(host, 61)).await, Some(()));
         });
-        assert!((660..=675).contains(&seconds), "{seconds}");
+        assert_eq!(seconds, 675);
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! A partition is in exactly one place at a time: it waits for an alignment, is in the fetch session, waits for the source's log
 //! start, or is being written. Partitions change places only between two requests, so a response always fits their state.
+//! After a change of its state, an outdated entry can remain beside the new one. It decides nothing.
 
 mod held;
 mod requests;
