@@ -32,6 +32,7 @@ struct Story {
     model: Model,
     /// A batch that nobody has acknowledged when the node died.
     in_doubt: Option<Batch>,
+    has_lost_snapshots: bool,
     values: u32,
     totals: Totals,
 }
@@ -63,6 +64,7 @@ pub(crate) async fn run(sim: Sim) -> Totals {
         server: None,
         model: Model::default(),
         in_doubt: None,
+        has_lost_snapshots: false,
         values: 0,
         totals,
     };
@@ -159,8 +161,21 @@ impl Story {
                 self.in_doubt = Some(batch);
                 Err(io::Error::other("the disk has failed"))
             }
+            Appended::Refused(Refusal::OutOfOrderSequence { last: -1, .. })
+                if producer.is_some_and(|id| self.may_lack_sequence_of(id)) =>
+            {
+                self.sim.meet("producer that is known only by its marker");
+                Ok(())
+            }
             other => panic!("{batch:?} is answered {other:?}"),
         }
+    }
+
+    /// A log without snapshots knows only the epoch of a producer of which retention has left only a marker. As in Kafka,
+    /// that producer has to begin a new epoch.
+    fn may_lack_sequence_of(&mut self, producer: i64) -> bool {
+        let start = self.server().log.view().start().0;
+        self.has_lost_snapshots && self.model.last_of(producer).is_some_and(|last| last.end() <= start)
     }
 
     /// Sends the last batch of an idempotent producer again, whose records may have been compacted.
@@ -310,6 +325,7 @@ impl Story {
         for entry in disk.list(Path::new(DIR)).unwrap_or_default() {
             if entry.name.ends_with(".snapshot") {
                 self.sim.meet("start without producer snapshots");
+                self.has_lost_snapshots = true;
                 self.sim.tell(|| format!("without {}", entry.name));
                 disk.remove_file(&Path::new(DIR).join(entry.name)).expect("the disk works");
             }
