@@ -108,7 +108,14 @@ impl Trial {
             let mut stream = TcpStream::connect(&address).unwrap();
             stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: {address}\r\n\r\n").as_bytes()).unwrap();
             stream.set_nonblocking(true).unwrap();
-            let round_trips = lockstep.count(console, |_| stream.read(&mut [0]).is_ok());
+            let mut head = [0; 12];
+            let round_trips = lockstep.count(console, |_| stream.read(&mut head).is_ok());
+            // Two of this page's three round trips may use exempt connections, so its count cannot show that it has ended early.
+            let status = String::from_utf8_lossy(&head);
+            assert!(
+                path != "/schemas" || (status == "HTTP/1.1 200" && round_trips > 0),
+                "{status} after {round_trips}"
+            );
             if at == 0 {
                 lockstep.exempt_open_connections();
             }
@@ -180,9 +187,7 @@ fn round_trips_of_commands_and_pages_grow_only_by_pages_of_objects() {
     };
     let all = lines(&|_, large, _| large > 2);
     std::fs::write(Path::new(env!("CARGO_TARGET_TMPDIR")).join("round-trips.txt"), &all).unwrap();
-    for essential in
-        ["consume wide\n", "{other}\n", "health \n", "--entity-type topics\n", "/schemas\n", "/topics/wide/records\n"]
-    {
+    for essential in ["consume wide\n", "{other}\n", "health \n", "--entity-type topics\n", "/topics/wide/records\n"] {
         assert!(all.contains(essential), "{essential} has ended early:\n{all}");
     }
     assert!(counts.iter().any(|(_, large, line)| line == PRODUCE && (5..=PRODUCE_MAX).contains(large)), "{all}");
