@@ -165,6 +165,10 @@ impl Story {
         cluster.sim.node("reader").crash(Crash::Process);
         drop(self.admin.admin().delete(Topic::named(GONE)).await);
         cluster.until("the deleted topic has no objects", async || cluster.objects(GONE).is_empty()).await;
+        // After a crash, the guard holds copies back for a minute. Retention follows them only with its next check.
+        let short_bytes = |state: &Shard| segments(state, SHORT).map(|segment| segment.size).sum::<u32>();
+        let is_short = async || short_bytes(&until_tidy(cluster, &self.admin).await) < 3 * SHORT_BYTES;
+        cluster.until("retention has deleted the older copies", is_short).await;
         let state = until_tidy(cluster, &self.admin).await;
         self.check_local_deletions(&state);
         let kept = self.check_records(KEPT, 0).await;
@@ -172,7 +176,7 @@ impl Story {
         self.check_share_group(&kept).await;
         let start = offset(&self.admin, &TopicPartition::new(SHORT, 0), At::Earliest).await.unwrap();
         self.check_records(SHORT, start).await;
-        let bytes: u32 = segments(&state, SHORT).map(|segment| segment.size).sum();
+        let bytes = short_bytes(&state);
         assert!(start == 0 || bytes >= SHORT_BYTES, "only {bytes} bytes are kept");
         assert!(bytes < 3 * SHORT_BYTES, "{bytes} bytes are kept");
     }
