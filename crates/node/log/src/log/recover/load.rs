@@ -96,7 +96,8 @@ impl Log {
             // Even the last indexed batch is invalid, so the index cannot be trusted. Check the whole segment.
             return self.load_segment(stored, Check::All { from_device: false }, now);
         }
-        active.first_timestamp = timestamp_at(file, 0, size)?;
+        // This header may not be verified. A damaged time in the future would keep the segment from retention and the scrub.
+        active.first_timestamp = timestamp_at(file, 0, size)?.min(now.0);
         if let Some(device) = &device {
             // Correct the page cache before the file is truncated. Otherwise the last page would be written back with
             // the wrong contents of the page cache.

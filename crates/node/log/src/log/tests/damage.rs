@@ -33,6 +33,19 @@ pub(super) fn damaged(config: LogConfig, batches: i64, (at, byte): (u64, u8)) ->
 }
 
 #[test]
+fn segment_rolls_by_time_although_its_first_timestamp_is_damaged() {
+    let world = World::new(LogConfig { segment_ms: 1000, ..small() });
+    let mut log = world.create();
+    fill(&mut log, 5);
+    world.close(log);
+    // This is the highest byte of the first batch's largest timestamp.
+    write_all_at(&*first(&world, "log"), &[1], 35).unwrap();
+    let mut log = world.open();
+    append_all(&mut log, &[batch(NOW.0 + 1001, 1, 40, None)]);
+    assert_eq!((log.view().segment_count(), log.view().end()), (2, Offset(51)));
+}
+
+#[test]
 fn damaged_end_is_kept_after_a_clean_stop_and_after_later_crashes() {
     // An unknown magic, the magic of an old format, a length beyond the file, an offset that goes back.
     for damage in [(16, b'X'), (16, 1), (8, 1), (7, 0)] {
