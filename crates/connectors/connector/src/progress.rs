@@ -78,7 +78,7 @@ mod tests {
     }
 
     /// Returns the seconds after which a call that hangs is given up, while `other` runs in the same task.
-    fn seconds_until_given_up(other: impl AsyncFn(&ProgressWatch, &Host)) -> u64 {
+    fn seconds_until_given_up(other: impl AsyncFnOnce(&ProgressWatch, &Host)) -> u64 {
         let run = Sim::run(0, async |sim: Sim| {
             let (host, watch, start) = (sim.node("worker").host(), ProgressWatch::default(), sim.now());
             let hanging = async {
