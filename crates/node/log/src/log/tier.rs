@@ -20,10 +20,10 @@ use crate::epochs::{EpochStart, Epochs};
 use crate::producers::snapshot;
 use crate::view::{ClosedSegment, SegmentFacts};
 use ottla_host::WallClock;
-use ottla_host::disk::Open;
 use ottla_host::planted::{self, Bug};
 use ottla_wire::ids::Offset;
 use std::io;
+use std::path::Path;
 
 /// The state of a log at the end of a remote segment.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -166,18 +166,21 @@ impl Log {
     /// disk: the flush of the segments before `first_kept` has written their leader epochs.
     fn sync_border(&self, first_kept: Offset) -> io::Result<()> {
         if !self.view.has_remote_records() {
-            match self.home().disk().open(&self.home().path().join(LEADER_EPOCHS), Open::Write) {
-                // Batches in the formats 0 and 1 have no leader epochs.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                opened => opened?.sync()?,
-            }
+            // Batches in the formats 0 and 1 have no leader epochs.
+            self.sync_if_there(&self.home().path().join(LEADER_EPOCHS))?;
         } else if first_kept.0 < self.recovery_point {
             return Ok(());
         }
+        // A segment that ends at the recovery point may have been closed after the last flush, which then lacks its snapshot.
+        self.sync_if_there(&self.home().file_path(first_kept.0, FileKind::Snapshot))?;
         if let Some(active) = &self.active {
             active.segment.create_log_file(self.home())?;
         }
         self.home().disk().sync_dir(&self.home().path())
+    }
+
+    fn sync_if_there(&self, path: &Path) -> io::Result<()> {
+        self.open_if_there(path)?.map_or(Ok(()), |file| file.sync())
     }
 
     /// Removes all local records, and continues after a remote segment with its leader epochs and producers. A crash

@@ -1,5 +1,7 @@
 //! Logs with remote storage: closed segments, local retention, crashes, and the start behind a remote segment.
 
+use super::compaction::flush;
+use super::recovery::again;
 use super::world::{
     NOW, World, append_all, assert_filled, batch, fill, host, mark, name, of, producer, small, transactional,
 };
@@ -157,6 +159,24 @@ fn no_crash_after_local_retention_loses_log_start_epochs_or_producers() {
         let mut log = world.open();
         assert_eq!((log.view().start(), log.view().end()), (Offset(0), Offset(400)), "seed {seed}, {crash:?}");
         assert_knows_producers(&mut log);
+    }
+}
+
+#[test]
+fn segment_that_was_closed_at_the_recovery_point_leaves_its_producers_to_a_start_after_a_crash() {
+    for (seed, journal, crash) in cases() {
+        let world = World { disk: SimDisk::new(seed), config: LogConfig { journal, ..tiered() } };
+        let mut log = with_producers(&world);
+        flush(&mut log).unwrap();
+        log.roll(NOW).unwrap();
+        let end = log.view().end();
+        offload(&mut log, end);
+        assert_eq!(log.view().local_start(), end);
+        // Any later sync of the directory makes the deletion last.
+        world.disk.sync_dir(&log.view().path()).unwrap();
+        drop(log);
+        again(&world, crash);
+        assert_knows_producers(&mut world.open());
     }
 }
 
