@@ -24,6 +24,7 @@ const GROWTH_MAX: usize = 90;
 /// The most round trips of a `produce` with one record, which needs 8 or 9.
 const PRODUCE_MAX: usize = 12;
 const PRODUCE: &str = "produce wide --literal-value {}";
+const SCHEMAS_PAGE: &str = "/schemas";
 
 /// The arguments that make a command read many objects. A command runs with each one whose first option its help has.
 const WIDENINGS: [&str; 13] = [
@@ -113,7 +114,7 @@ impl Trial {
             // Two of this page's three round trips may use exempt connections, so its count cannot show that it has ended early.
             let status = String::from_utf8_lossy(&head);
             assert!(
-                path != "/schemas" || (status == "HTTP/1.1 200" && round_trips > 0),
+                path != SCHEMAS_PAGE || (status == "HTTP/1.1 200" && round_trips > 0),
                 "{status} after {round_trips}"
             );
             if at == 0 {
@@ -179,6 +180,7 @@ fn round_trips_of_commands_and_pages_grow_only_by_pages_of_objects() {
         counts.push((few.command(&line, &other), many.command(&line, &other), line));
     }
     let paths = page_paths();
+    assert!(paths.iter().any(|path| path == SCHEMAS_PAGE));
     let pages = few.pages(&paths).into_iter().zip(many.pages(&paths));
     counts.extend(pages.zip(paths).map(|((small, large), path)| (small, large, path)));
     let lines = |is_shown: &dyn Fn(usize, usize, &str) -> bool| -> String {
