@@ -7,11 +7,10 @@ use crate::dir::writeback::RANGE_BYTES;
 use crate::segment::Segment;
 use ottla_host::disk::Open;
 use ottla_host::planted::{self, Bug};
-use ottla_host::{File, Monotonic, WallClock};
+use ottla_host::{Monotonic, WallClock};
 use ottla_wire::ids::Offset;
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
 
 /// The last bytes of a file, whose writeback is not started: appends are still filling their pages.
 const WRITEBACK_DISTANCE: u64 = 1 << 20;
@@ -108,16 +107,13 @@ impl Log {
         Ok(())
     }
 
-    fn add_if_there(&self, path: &Path, flush: &mut Flush) -> io::Result<()> {
-        flush.files.extend(self.open_if_there(path)?);
-        Ok(())
-    }
-
-    pub(super) fn open_if_there(&self, path: &Path) -> io::Result<Option<Arc<dyn File>>> {
+    pub(super) fn add_if_there(&self, path: &Path, flush: &mut Flush) -> io::Result<()> {
         match self.home().disk().open(path, Open::Write) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            opened => opened.map(Some),
+            Ok(file) => flush.files.push(file),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error),
         }
+        Ok(())
     }
 
     /// Raises the recovery point after a flush has succeeded. If the log was truncated during the flush, the recovery

@@ -49,10 +49,11 @@ impl Log {
     /// replay must start.
     pub(super) fn load_snapshot(&mut self, mut offsets: Vec<i64>, limit: i64, now: WallClock) -> io::Result<i64> {
         self.producers.clear();
-        offsets.retain(|offset| *offset <= limit);
         // The replay starts at the first segment, even if the log start is higher: a producer continues the sequence of
         // its last batch, whether or not that batch is still readable.
         let start = self.view.segments().first().map_or_else(|| self.view.start().0, |first| first.base());
+        // An older snapshot may have a transaction open whose marker was in a deleted segment.
+        offsets.retain(|offset| (start..=limit).contains(offset));
         while let Some(offset) = offsets.pop() {
             let path = self.home().file_path(offset, FileKind::Snapshot);
             let read = match snapshot::read_file(self.home().disk(), &path) {
@@ -65,7 +66,7 @@ impl Log {
                 Ok(producers) => {
                     self.producers = producers;
                     self.snapshot = offset;
-                    return Ok(offset.max(start));
+                    return Ok(offset);
                 }
                 Err(error) => {
                     tracing::warn!(file = %path.display(), %error, "producer snapshot dropped");

@@ -15,7 +15,7 @@ use super::retention::plan;
 use crate::config::{LogConfig, Tiering};
 use crate::dir::journal::Kind;
 use crate::dir::names::{FileKind, LEADER_EPOCHS};
-use crate::dir::{PendingDeletion, checkpoint};
+use crate::dir::{Flush, PendingDeletion, checkpoint};
 use crate::epochs::{EpochStart, Epochs};
 use crate::producers::snapshot;
 use crate::view::{ClosedSegment, SegmentFacts};
@@ -23,7 +23,6 @@ use ottla_host::WallClock;
 use ottla_host::planted::{self, Bug};
 use ottla_wire::ids::Offset;
 use std::io;
-use std::path::Path;
 
 /// The state of a log at the end of a remote segment.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -126,6 +125,12 @@ impl Log {
             tracing::warn!(partition = %self.view.name(), %error, "segment not closed; the next retention check tries again");
         }
         let first_kept = segments[count].base;
+        // A power loss can end the deletion after any segment. A full disk must not stop it for these borders, though.
+        for (at, segment) in segments.iter().enumerate().take(count).skip(1) {
+            if let Err(error) = self.keep_border_snapshot(at, segment.base) {
+                tracing::warn!(partition = %self.view.name(), %error, "producer snapshot not written");
+            }
+        }
         self.keep_border_snapshot(count, first_kept)?;
         self.sync_border(first_kept)?;
         tracing::info!(partition = %self.view.name(), count, local_start = %first_kept, "local segments deleted");
@@ -165,22 +170,20 @@ impl Log {
     /// Syncs what a start needs if the segment at `first_kept` is the first one. It writes no bytes, so it works on a full
     /// disk: the flush of the segments before `first_kept` has written their leader epochs.
     fn sync_border(&self, first_kept: Offset) -> io::Result<()> {
+        let dir = self.home().path();
+        let mut flush = Flush { through: Offset(0), files: Vec::new(), dirs: vec![dir.to_path_buf()], entries: None };
         if !self.view.has_remote_records() {
             // Batches in the formats 0 and 1 have no leader epochs.
-            self.sync_if_there(&self.home().path().join(LEADER_EPOCHS))?;
+            self.add_if_there(&dir.join(LEADER_EPOCHS), &mut flush)?;
         } else if first_kept.0 < self.recovery_point {
             return Ok(());
         }
         // A segment that ends at the recovery point may have been closed after the last flush, which then lacks its snapshot.
-        self.sync_if_there(&self.home().file_path(first_kept.0, FileKind::Snapshot))?;
+        self.add_if_there(&self.home().file_path(first_kept.0, FileKind::Snapshot), &mut flush)?;
         if let Some(active) = &self.active {
             active.segment.create_log_file(self.home())?;
         }
-        self.home().disk().sync_dir(&self.home().path())
-    }
-
-    fn sync_if_there(&self, path: &Path) -> io::Result<()> {
-        self.open_if_there(path)?.map_or(Ok(()), |file| file.sync())
+        self.home().log_dir().sync_now(&flush).map_err(io::Error::other)
     }
 
     /// Removes all local records, and continues after a remote segment with its leader epochs and producers. A crash

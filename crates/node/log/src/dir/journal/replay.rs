@@ -178,16 +178,18 @@ impl<'a> Target<'a> {
         // not be replayed.
         let floor = self.replaced.floor(entry.name, self.entries);
         let (base, counts) = (entry.base, entry.base >= floor);
+        let kept_snapshot = self.replaced.kept_snapshot(entry.name, self.entries);
+        let is_outdated = |at, kind| at >= floor && (kind != FileKind::Snapshot || Some(at) != kept_snapshot);
         match entry.kind {
             Kind::Append if counts => self.append(&home, entry, data),
             Kind::Cut => {
                 // Producer snapshots above the truncated segment may describe truncated records. The replay of the
                 // segments rebuilds the producer state.
-                self.remove_files(&home, |at, _| at > base && at >= floor)?;
+                self.remove_files(&home, |at, kind| at > base && is_outdated(at, kind))?;
                 if counts { self.cut(&home, entry) } else { Ok(()) }
             }
             Kind::Restart => {
-                self.remove_files(&home, |at, _| at >= floor)?;
+                self.remove_files(&home, is_outdated)?;
                 if counts { self.file(&home, base).map(|_| ()) } else { Ok(()) }
             }
             Kind::Gone => {

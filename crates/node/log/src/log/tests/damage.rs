@@ -46,6 +46,29 @@ fn segment_rolls_by_time_although_its_first_timestamp_is_damaged() {
 }
 
 #[test]
+fn snapshot_before_the_first_segment_does_not_open_an_ended_transaction() {
+    let world = World::new(small());
+    let mut log = world.create();
+    append_all(&mut log, &[transactional(0, 5, of(7, 0))]);
+    log.roll(NOW).unwrap();
+    let snapshot = |offset: i64| file(&format!("{offset:020}.snapshot"));
+    let outdated = world.disk.read(&snapshot(5), 1 << 20).unwrap().unwrap();
+    mark(&mut log, of(7, -1), ControlKind::Commit);
+    log.roll(NOW).unwrap();
+    log.raise_start(Offset(6));
+    let _ = log.delete_old_segments(Offset(6), NOW).unwrap();
+    assert_eq!(log.view().local_start(), Offset(6));
+    drop(log);
+    // A power loss can undo the removal of the older snapshot, and lose the newer one.
+    world.disk.replace(&snapshot(5), &outdated, true).unwrap();
+    world.disk.remove_file(&snapshot(6)).unwrap();
+    again(&world, Crash::Process);
+    let mut log = world.open();
+    fill(&mut log, 1);
+    assert_eq!(log.producers().find_map(|producer| producer.open_transaction), None);
+}
+
+#[test]
 fn damaged_end_is_kept_after_a_clean_stop_and_after_later_crashes() {
     // An unknown magic, the magic of an old format, a length beyond the file, an offset that goes back.
     for damage in [(16, b'X'), (16, 1), (8, 1), (7, 0)] {

@@ -181,6 +181,45 @@ fn segment_that_was_closed_at_the_recovery_point_leaves_its_producers_to_a_start
 }
 
 #[test]
+fn replay_of_an_earlier_truncation_keeps_the_producers_of_segments_that_have_left_the_disk() {
+    for (seed, journal, crash) in cases() {
+        let world = World { disk: SimDisk::new(seed), config: LogConfig { journal, ..tiered() } };
+        let mut log = with_producers(&world);
+        log.truncate_to(Offset(390), NOW).unwrap();
+        log.roll(NOW).unwrap();
+        offload(&mut log, Offset(390));
+        fill(&mut log, 1);
+        assert_eq!(log.view().local_start(), Offset(390));
+        drop(log);
+        again(&world, crash);
+        assert_knows_producers(&mut world.open());
+    }
+}
+
+#[test]
+fn power_loss_amid_a_local_deletion_after_a_recovery_keeps_the_open_transactions() {
+    let world = World::new(tiered());
+    let mut log = with_producers(&world);
+    // The checkpoint has no recovery point, so each power loss removes the snapshots behind the first segment's.
+    sync_closed(&mut log);
+    drop(log);
+    again(&world, Crash::Power);
+    let mut log = world.open();
+    let (bases, dir) = (bases(&log), log.view().path().to_path_buf());
+    offload(&mut log, bases[2]);
+    let second = format!("{:020}", bases[1].0);
+    for entry in world.disk.list(&dir).unwrap().iter().filter(|entry| entry.name.starts_with(&second)) {
+        world.disk.rename(&dir.join(&entry.name), &dir.join(entry.name.replace(".deleted", ""))).unwrap();
+    }
+    world.disk.sync_dir(&dir).unwrap();
+    drop(log);
+    again(&world, Crash::Power);
+    let mut log = world.open();
+    assert_eq!(log.view().local_start(), bases[1]);
+    assert_knows_producers(&mut log);
+}
+
+#[test]
 fn local_retention_after_a_recovery_leaves_the_next_recovery_its_open_transactions() {
     let world = World::new(tiered());
     let mut log = with_producers(&world);
