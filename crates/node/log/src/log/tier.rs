@@ -8,7 +8,8 @@
 //!   makes the expirer delete remote records. A log without tiering has its start in the checkpoint before it deletes
 //!   a segment, because it may be opened with tiering.
 //! - The leader epochs, the producer snapshot and the file of the next segment are synced before a segment is renamed.
-//!   So after a power loss the log still knows its remote segments and its producers, and it ends behind them.
+//!   So after a power loss the log still knows its remote segments and its producers, and it ends behind them. If space or
+//!   descriptors are short, a missing snapshot is left out, unless it is the last of the deletion and has an open transaction.
 
 use super::Log;
 use super::retention::plan;
@@ -21,6 +22,7 @@ use crate::producers::snapshot;
 use crate::view::{ClosedSegment, SegmentFacts};
 use ottla_host::WallClock;
 use ottla_host::planted::{self, Bug};
+use ottla_host::reserves::Shortage;
 use ottla_wire::ids::Offset;
 use std::io;
 
@@ -125,14 +127,16 @@ impl Log {
             tracing::warn!(partition = %self.view.name(), %error, "segment not closed; the next retention check tries again");
         }
         let first_kept = segments[count].base;
-        // A power loss can end the deletion after any segment. A full disk must not stop it for these borders, though.
+        self.keep_border_snapshot(count, first_kept, true)?;
+        // A power loss can end the deletion after any segment.
         for (at, segment) in segments.iter().enumerate().take(count).skip(1) {
-            if let Err(error) = self.keep_border_snapshot(at, segment.base) {
-                tracing::warn!(partition = %self.view.name(), %error, "producer snapshot not written");
-            }
+            self.keep_border_snapshot(at, segment.base, false)?;
         }
-        self.keep_border_snapshot(count, first_kept)?;
         self.sync_border(first_kept)?;
+        if first_kept.0 <= self.recovery_point {
+            // The replay of an earlier truncation or deletion must not remove what `sync_border` has synced.
+            self.journal_change(Kind::Synced, first_kept.0, 0);
+        }
         tracing::info!(partition = %self.view.name(), count, local_start = %first_kept, "local segments deleted");
         self.drop_segments(count, now)
     }
@@ -148,8 +152,8 @@ impl Log {
 
     /// Rebuilds the producer snapshot at `first_kept` from the `count` segments before it, if a recovery has removed it. A later
     /// snapshot is no substitute, because the next recovery may remove that one too. It would then find markers without their
-    /// transactions, and readers would get aborted records.
-    fn keep_border_snapshot(&mut self, count: usize, first_kept: Offset) -> io::Result<()> {
+    /// transactions, and readers would get aborted records. `is_last` says that the deletion ends at `first_kept`.
+    fn keep_border_snapshot(&mut self, count: usize, first_kept: Offset, is_last: bool) -> io::Result<()> {
         if !(self.has_snapshot || self.producers.iter().len() > 0) || self.view.stored_snapshot(first_kept.0)?.is_some()
         {
             return Ok(());
@@ -157,9 +161,10 @@ impl Log {
         let producers = self.view.replay_producers(&self.view.segments()[..count])?;
         self.has_snapshot = true;
         let path = self.home().file_path(first_kept.0, FileKind::Snapshot);
+        let is_required = is_last && producers.iter().any(|(_, producer)| producer.open_transaction.is_some());
         match self.home().disk().replace(&path, &snapshot::write(&producers), true) {
-            // The disk may be full, and then the deletion is what makes room.
-            Err(error) if producers.iter().all(|(_, producer)| producer.open_transaction.is_none()) => {
+            // On a full disk, the deletion is what makes room.
+            Err(error) if Shortage::of(&error).is_some() && !is_required => {
                 tracing::warn!(partition = %self.view.name(), %error, "producer snapshot not written");
                 Ok(())
             }
@@ -171,7 +176,7 @@ impl Log {
     /// disk: the flush of the segments before `first_kept` has written their leader epochs.
     fn sync_border(&self, first_kept: Offset) -> io::Result<()> {
         let dir = self.home().path();
-        let mut flush = Flush { through: Offset(0), files: Vec::new(), dirs: vec![dir.to_path_buf()], entries: None };
+        let mut flush = Flush { through: Offset(0), files: Vec::new(), dirs: Vec::new(), entries: None };
         if !self.view.has_remote_records() {
             // Batches in the formats 0 and 1 have no leader epochs.
             self.add_if_there(&dir.join(LEADER_EPOCHS), &mut flush)?;
@@ -180,10 +185,14 @@ impl Log {
         }
         // A segment that ends at the recovery point may have been closed after the last flush, which then lacks its snapshot.
         self.add_if_there(&self.home().file_path(first_kept.0, FileKind::Snapshot), &mut flush)?;
-        if let Some(active) = &self.active {
+        if let Some(active) = self.active.as_ref().filter(|active| active.segment.size() == 0) {
             active.segment.create_log_file(self.home())?;
+            // The replay of an earlier truncation removes this file, and only an entry at its start creates it again.
+            self.journal_change(Kind::Append, active.segment.base(), 0);
         }
-        self.home().log_dir().sync_now(&flush).map_err(io::Error::other)
+        self.home().log_dir().sync_now(&flush).map_err(io::Error::other)?;
+        // `sync_now` would take the directory offline if no descriptor is free to open it.
+        self.home().disk().sync_dir(&dir)
     }
 
     /// Removes all local records, and continues after a remote segment with its leader epochs and producers. A crash

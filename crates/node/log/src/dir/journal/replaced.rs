@@ -4,17 +4,16 @@
 //! removed them because an older file of that name was removed, records would be lost. The log therefore writes a
 //! [`Kind::Synced`] entry before it swaps the files. All earlier entries for these segments are synced by then.
 //!
-//! Likewise, the producer snapshot at the base of a [`Kind::Gone`] entry is newer than an earlier truncation, and no remaining
-//! segment can rebuild it.
+//! Local retention of a tiered log writes the same entry. The producer snapshot at its base is synced with the segments before it,
+//! and no remaining segment could rebuild that snapshot.
 
 use super::entry::{Entry, Kind};
 use std::collections::BTreeMap;
 
-/// Per partition, the `Synced` entries and the last `Gone` entry with their places in the journal.
+/// Per partition, the `Synced` entries with their places in the journal.
 #[derive(Debug, Default)]
 pub(super) struct Replaced {
     by_name: BTreeMap<String, Vec<(u64, i64)>>,
-    gone: BTreeMap<String, (u64, i64)>,
     entries: u64,
 }
 
@@ -24,14 +23,7 @@ impl Replaced {
         self.entries += 1;
         if entry.kind == Kind::Synced {
             self.by_name.entry(entry.name.to_owned()).or_default().push((self.entries, entry.base));
-        } else if entry.kind == Kind::Gone {
-            self.gone.insert(entry.name.to_owned(), (self.entries, entry.base));
         }
-    }
-
-    /// Returns the offset of the producer snapshot that entry `number` of the journal must not remove.
-    pub(super) fn kept_snapshot(&self, name: &str, number: u64) -> Option<i64> {
-        self.gone.get(name).filter(|(at, _)| *at > number).map(|(_, base)| *base)
     }
 
     /// Returns the lowest base offset for which entry `number` of the journal must be replayed; `i64::MIN` if there is

@@ -178,25 +178,25 @@ impl<'a> Target<'a> {
         // not be replayed.
         let floor = self.replaced.floor(entry.name, self.entries);
         let (base, counts) = (entry.base, entry.base >= floor);
-        let kept_snapshot = self.replaced.kept_snapshot(entry.name, self.entries);
-        let is_outdated = |at, kind| at >= floor && (kind != FileKind::Snapshot || Some(at) != kept_snapshot);
+        // The producer snapshot at the floor belongs to the segment that ends there.
+        let is_outdated = |at, kind| at > floor || (at == floor && kind != FileKind::Snapshot);
         match entry.kind {
             Kind::Append if counts => self.append(&home, entry, data),
             Kind::Cut => {
-                // Producer snapshots above the truncated segment may describe truncated records. The replay of the
-                // segments rebuilds the producer state.
+                // Producer snapshots above the truncated segment may describe truncated records. The recovery
+                // rebuilds the producer state from the last snapshot that stays.
                 self.remove_files(&home, |at, kind| at > base && is_outdated(at, kind))?;
                 if counts { self.cut(&home, entry) } else { Ok(()) }
             }
             Kind::Restart => {
                 self.remove_files(&home, is_outdated)?;
-                if counts { self.file(&home, base).map(|_| ()) } else { Ok(()) }
+                if counts { self.file(&home, entry).map(|_| ()) } else { Ok(()) }
             }
             Kind::Gone => {
                 self.remove_files(&home, |at, kind| (floor..base).contains(&at) && kind != FileKind::Snapshot)
             }
             // The directory belongs to a later partition of the same name.
-            Kind::Removed if floor > i64::MIN => self.remove_files(&home, |at, _| at >= floor),
+            Kind::Removed if floor > i64::MIN => self.remove_files(&home, is_outdated),
             Kind::Removed => self.remove(&home),
             Kind::Append | Kind::Synced => Ok(()),
         }
@@ -204,14 +204,14 @@ impl<'a> Target<'a> {
 
     fn append(&mut self, home: &Path, entry: &Entry<'_>, data: &[u8]) -> io::Result<()> {
         self.replayed.bytes += data.len() as u64;
-        match self.file(home, entry.base)? {
+        match self.file(home, entry)? {
             Some(file) if self.writes => write_all_at(&*file, data, entry.position),
             Some(_) | None => Ok(()),
         }
     }
 
     fn cut(&mut self, home: &Path, entry: &Entry<'_>) -> io::Result<()> {
-        match self.file(home, entry.base)? {
+        match self.file(home, entry)? {
             Some(file) if self.writes && file.len()? > entry.position => file.set_len(entry.position),
             Some(_) | None => Ok(()),
         }
@@ -226,17 +226,21 @@ impl<'a> Target<'a> {
         }
     }
 
-    /// Returns a segment's file. If the replay writes to files, creates a missing file and its directory, because a
-    /// power loss may have removed their directory entries.
-    fn file(&mut self, home: &Path, base: i64) -> io::Result<Option<Arc<dyn File>>> {
-        let path = home.join(FileKind::Log.name(base));
+    /// Returns the file of an entry's segment. If the replay writes to files, the segment's first entry creates a missing file
+    /// and its directory, because a power loss may have removed their directory entries.
+    ///
+    /// A segment that is missing at a later position was synced with its directory entry, so the log has deleted it. A new file
+    /// would begin with a hole, at which the recovery would drop all later segments.
+    fn file(&mut self, home: &Path, entry: &Entry<'_>) -> io::Result<Option<Arc<dyn File>>> {
+        let path = home.join(FileKind::Log.name(entry.base));
         if let Some(file) = self.open.get(&path) {
             return Ok(Some(Arc::clone(file)));
         }
-        if self.writes {
+        let creates = self.writes && entry.position == 0;
+        if creates {
             self.disk.create_dir_all(home)?;
         }
-        let how = if self.writes { Open::Create } else { Open::Write };
+        let how = if creates { Open::Create } else { Open::Write };
         let file = match self.disk.open(&path, how) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),

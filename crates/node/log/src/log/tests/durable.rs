@@ -1,8 +1,10 @@
 //! The durable journal: journalled records survive a power loss at any operation, and truncated records do not return.
 
+use super::recovery::again;
 use super::world::{NOW, World, append_all, assert_filled, batch, host, name, small};
 use crate::LogConfig;
 use crate::dir::LogDir;
+use crate::dir::names::FileKind;
 use crate::log::{Appended, Log, Opening};
 use ottla_host::Disk as _;
 use ottla_sim::Crash;
@@ -201,4 +203,24 @@ fn a_segment_begun_on_a_full_disk_does_not_come_back_over_what_follows() {
         world.disk.restart();
         assert_filled(&world.open(), 0, 100);
     }
+}
+
+#[test]
+fn segment_whose_deletion_the_journal_has_missed_does_not_come_back_with_a_hole() {
+    let (world, mut promised) = (world(), Promised::default());
+    let config = Arc::new(world.config.clone());
+    let mut log = Log::create(&world.dir_with_large_journal(), &name(), None, Arc::clone(&config), NOW).unwrap();
+    fill(&mut log, 3, &mut promised).unwrap();
+    drop(log);
+    // The start settles the entries at the beginning of the first segment.
+    again(&world, Crash::Process);
+    let dir = world.dir_with_large_journal();
+    let mut log = Log::open(&dir, (&name(), "t-0"), Opening::of(&dir, &name()), config, NOW).unwrap();
+    fill(&mut log, 30, &mut promised).unwrap();
+    let second = log.view().segments()[1].base();
+    log.mark_deleted(0, FileKind::Log).unwrap();
+    world.disk.sync_dir(&log.view().path()).unwrap();
+    drop((log, dir));
+    again(&world, Crash::Power);
+    assert_filled(&world.open(), second, promised.least);
 }

@@ -43,9 +43,13 @@ fn offload(log: &mut Log, end: Offset) {
 /// records.
 fn with_producers(world: &World) -> Log {
     let mut log = world.create();
-    append_all(&mut log, &[batch(0, 5, 40, producer(7, 0, 0)), transactional(5, 5, of(8, 0))]);
-    fill(&mut log, 39);
+    append_producers(&mut log);
     log
+}
+
+fn append_producers(log: &mut Log) {
+    append_all(log, &[batch(0, 5, 40, producer(7, 0, 0)), transactional(5, 5, of(8, 0))]);
+    fill(log, 39);
 }
 
 fn end_of(closed: &ClosedSegment) -> TierEnd {
@@ -182,15 +186,32 @@ fn segment_that_was_closed_at_the_recovery_point_leaves_its_producers_to_a_start
 
 #[test]
 fn replay_of_an_earlier_truncation_keeps_the_producers_of_segments_that_have_left_the_disk() {
-    for (seed, journal, crash) in cases() {
+    for ((seed, journal, crash), later_batches) in cases().flat_map(|case| [(case, 0), (case, 1)]) {
         let world = World { disk: SimDisk::new(seed), config: LogConfig { journal, ..tiered() } };
         let mut log = with_producers(&world);
         log.truncate_to(Offset(390), NOW).unwrap();
         log.roll(NOW).unwrap();
         offload(&mut log, Offset(390));
-        fill(&mut log, 1);
+        fill(&mut log, later_batches);
         assert_eq!(log.view().local_start(), Offset(390));
         drop(log);
+        again(&world, crash);
+        assert_knows_producers(&mut world.open());
+    }
+}
+
+#[test]
+fn replay_of_the_deletion_of_an_earlier_partition_keeps_the_producers_of_segments_that_have_left_the_disk() {
+    for (seed, journal, crash) in cases() {
+        let world = World { disk: SimDisk::new(seed), config: LogConfig { journal, ..tiered() } };
+        let dir = world.dir_with_large_journal();
+        let create = || Log::create(&dir, &name(), None, Arc::new(world.config.clone()), NOW).unwrap();
+        let _ = create().delete(&"0".repeat(32), NOW).unwrap();
+        let mut log = create();
+        append_producers(&mut log);
+        offload(&mut log, Offset(300));
+        assert!(log.view().local_start() > Offset(0));
+        drop((log, dir));
         again(&world, crash);
         assert_knows_producers(&mut world.open());
     }

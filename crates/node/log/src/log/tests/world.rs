@@ -108,9 +108,18 @@ impl World {
     }
 
     pub(super) fn dir(&self) -> Arc<LogDir> {
+        self.dir_with_sections(0)
+    }
+
+    /// Returns the directory with a journal that is too large to settle an entry before the next start.
+    pub(super) fn dir_with_large_journal(&self) -> Arc<LogDir> {
+        self.dir_with_sections(1 << 20)
+    }
+
+    fn dir_with_sections(&self, section_bytes: u64) -> Arc<LogDir> {
         let dir = LogDir::open(&host(&self.disk), Path::new("/d"), 64).unwrap();
         if self.config.journal {
-            dir.start_journal(0).unwrap();
+            dir.start_journal(section_bytes).unwrap();
         }
         dir.recovered().unwrap();
         dir
