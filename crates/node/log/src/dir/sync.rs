@@ -92,6 +92,15 @@ impl LogDir {
         Ok(())
     }
 
+    /// Syncs the entries of a directory at once. If no descriptor is free to open it, no fsync has failed, so the log directory
+    /// stays online.
+    pub(crate) fn sync_dir_now(&self, path: &Path) -> io::Result<()> {
+        self.disk().sync_dir(path).map_err(|error| match Shortage::of(&error) {
+            Some(Shortage::Descriptors) => error,
+            _ => io::Error::other(self.sync_failed(&error)),
+        })
+    }
+
     /// Returns whether `sync_together` also syncs `path`.
     #[must_use]
     pub fn syncs_together(&self, path: &Path) -> bool {

@@ -153,9 +153,6 @@ impl Log {
         if plan.count >= self.view.segment_count() {
             self.roll(now)?;
         }
-        match self.active.as_ref().filter(|active| active.segment.size() == 0) {
-            Some(active) => active.segment.create_log_file(self.home()).map(drop),
-            None => Ok(()),
-        }
+        self.create_empty_active()
     }
 }

@@ -3,6 +3,7 @@
 use super::Log;
 use super::active::Active;
 use crate::dir::PendingDeletion;
+use crate::dir::journal::Kind;
 use crate::dir::names::FileKind;
 use crate::producers::snapshot;
 use crate::segment::Segment;
@@ -110,10 +111,14 @@ impl Log {
         Ok(())
     }
 
-    /// Creates the file of the active segment if that is empty, so that a start finds the log end.
+    /// Creates the file of the active segment if that is empty, so that a start finds the log end. The journal gets an entry
+    /// without data, because the replay of an earlier truncation removes the file.
     pub(super) fn create_empty_active(&self) -> io::Result<()> {
-        let empty = self.active.as_ref().filter(|active| active.segment.size() == 0);
-        empty.map_or(Ok(()), |active| active.segment.create_log_file(self.home()).map(drop))
+        if let Some(active) = self.active.as_ref().filter(|active| active.segment.size() == 0) {
+            active.segment.create_log_file(self.home())?;
+            self.journal_change(Kind::Append, active.segment.base(), 0);
+        }
+        Ok(())
     }
 
     /// Removes the files of an empty segment that another segment replaces.

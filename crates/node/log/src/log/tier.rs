@@ -8,8 +8,8 @@
 //!   makes the expirer delete remote records. A log without tiering has its start in the checkpoint before it deletes
 //!   a segment, because it may be opened with tiering.
 //! - The leader epochs, the producer snapshot and the file of the next segment are synced before a segment is renamed.
-//!   So after a power loss the log still knows its remote segments and its producers, and it ends behind them. If space or
-//!   descriptors are short, a missing snapshot is left out, unless it is the last of the deletion and has an open transaction.
+//!   So after a power loss the log still knows its remote segments and its producers, and it ends behind them. A missing
+//!   snapshot that cannot be rebuilt is left out only inside of a deletion, or on a full disk if no transaction is open.
 
 use super::Log;
 use super::retention::plan;
@@ -127,16 +127,14 @@ impl Log {
             tracing::warn!(partition = %self.view.name(), %error, "segment not closed; the next retention check tries again");
         }
         let first_kept = segments[count].base;
-        self.keep_border_snapshot(count, first_kept, true)?;
-        // A power loss can end the deletion after any segment.
+        self.keep_border_snapshot(count, first_kept)?;
+        // A power loss can end the deletion after any segment. That is too rare to let a damaged segment stop the deletion.
         for (at, segment) in segments.iter().enumerate().take(count).skip(1) {
-            self.keep_border_snapshot(at, segment.base, false)?;
+            if let Err(error) = self.keep_border_snapshot(at, segment.base) {
+                tracing::warn!(partition = %self.view.name(), %error, "producer snapshot of an expired segment not rebuilt");
+            }
         }
         self.sync_border(first_kept)?;
-        if first_kept.0 <= self.recovery_point {
-            // The replay of an earlier truncation or deletion must not remove what `sync_border` has synced.
-            self.journal_change(Kind::Synced, first_kept.0, 0);
-        }
         tracing::info!(partition = %self.view.name(), count, local_start = %first_kept, "local segments deleted");
         self.drop_segments(count, now)
     }
@@ -152,8 +150,8 @@ impl Log {
 
     /// Rebuilds the producer snapshot at `first_kept` from the `count` segments before it, if a recovery has removed it. A later
     /// snapshot is no substitute, because the next recovery may remove that one too. It would then find markers without their
-    /// transactions, and readers would get aborted records. `is_last` says that the deletion ends at `first_kept`.
-    fn keep_border_snapshot(&mut self, count: usize, first_kept: Offset, is_last: bool) -> io::Result<()> {
+    /// transactions, and readers would get aborted records.
+    fn keep_border_snapshot(&mut self, count: usize, first_kept: Offset) -> io::Result<()> {
         if !(self.has_snapshot || self.producers.iter().len() > 0) || self.view.stored_snapshot(first_kept.0)?.is_some()
         {
             return Ok(());
@@ -161,10 +159,10 @@ impl Log {
         let producers = self.view.replay_producers(&self.view.segments()[..count])?;
         self.has_snapshot = true;
         let path = self.home().file_path(first_kept.0, FileKind::Snapshot);
-        let is_required = is_last && producers.iter().any(|(_, producer)| producer.open_transaction.is_some());
+        let has_open_transaction = producers.iter().any(|(_, producer)| producer.open_transaction.is_some());
         match self.home().disk().replace(&path, &snapshot::write(&producers), true) {
             // On a full disk, the deletion is what makes room.
-            Err(error) if Shortage::of(&error).is_some() && !is_required => {
+            Err(error) if Shortage::of(&error).is_some() && !has_open_transaction => {
                 tracing::warn!(partition = %self.view.name(), %error, "producer snapshot not written");
                 Ok(())
             }
@@ -185,14 +183,9 @@ impl Log {
         }
         // A segment that ends at the recovery point may have been closed after the last flush, which then lacks its snapshot.
         self.add_if_there(&self.home().file_path(first_kept.0, FileKind::Snapshot), &mut flush)?;
-        if let Some(active) = self.active.as_ref().filter(|active| active.segment.size() == 0) {
-            active.segment.create_log_file(self.home())?;
-            // The replay of an earlier truncation removes this file, and only an entry at its start creates it again.
-            self.journal_change(Kind::Append, active.segment.base(), 0);
-        }
+        self.create_empty_active()?;
         self.home().log_dir().sync_now(&flush).map_err(io::Error::other)?;
-        // `sync_now` would take the directory offline if no descriptor is free to open it.
-        self.home().disk().sync_dir(&dir)
+        self.home().log_dir().sync_dir_now(&dir)
     }
 
     /// Removes all local records, and continues after a remote segment with its leader epochs and producers. A crash
@@ -231,9 +224,7 @@ impl Log {
         self.view.set_start(start.0);
         self.view.set_unstable(self.producers.first_unstable());
         self.set_copied(end);
-        if let Some(active) = &self.active {
-            active.segment.create_log_file(self.home())?;
-        }
+        self.create_empty_active()?;
         self.home().disk().sync_dir(&self.home().path())?;
         self.recovery_point = end.0;
         self.view.all_journalled();

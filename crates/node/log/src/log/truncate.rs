@@ -201,12 +201,12 @@ impl Log {
     /// Removes all records. The next record gets the offset `start`.
     pub fn truncate_fully(&mut self, start: Offset, now: WallClock) -> io::Result<()> {
         self.remove_all(start)?;
-        // Create an empty segment file at the new start. Without one, the log could start at 0 again after a restart.
         if start.0 > 0 {
             self.roll_to(start.0, now)?;
-            self.create_empty_active()?;
         }
         self.journal_change(Kind::Restart, start.0, 0);
+        // Without a file at the new start, the log could start at 0 again after a restart.
+        self.create_empty_active()?;
         self.check();
         Ok(())
     }
@@ -270,6 +270,10 @@ impl Log {
         self.view.set_segments(kept.to_vec());
         self.entries.change();
         if let Some(first) = kept.first() {
+            if count > 0 && first.base() <= self.recovery_point {
+                // The replay of an earlier truncation or deletion must keep the producer snapshot at the new first segment.
+                self.journal_change(Kind::Synced, first.base(), 0);
+            }
             self.journal_change(Kind::Gone, first.base(), 0);
         }
         let mut doomed =

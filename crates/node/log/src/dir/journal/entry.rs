@@ -26,7 +26,7 @@ pub(crate) enum Kind {
     /// The partition was deleted.
     Removed,
     /// All earlier entries for segments below the base offset are synced. They must not be replayed, because compaction
-    /// replaces the files of these segments, or local retention deletes them.
+    /// replaces the files of these segments, or retention deletes them.
     Synced,
 }
 

@@ -4,7 +4,7 @@
 //! removed them because an older file of that name was removed, records would be lost. The log therefore writes a
 //! [`Kind::Synced`] entry before it swaps the files. All earlier entries for these segments are synced by then.
 //!
-//! Local retention of a tiered log writes the same entry. The producer snapshot at its base is synced with the segments before it,
+//! Retention writes the same entry. The producer snapshot at its base is synced with the segments before it,
 //! and no remaining segment could rebuild that snapshot.
 
 use super::entry::{Entry, Kind};
