@@ -144,7 +144,9 @@ class Story:
             with self.proxy.having(faults):
                 written = self.topic.count
                 self.topic.write(4)
-                until("copies and reads have failed often", lambda: self._fetch(0).error == 0 and self.proxy.hits > 30)
+                # Many parallel requests can fail once or twice before the first one has used up its attempts.
+                until("copies and reads have failed often, and the outage is logged",
+                      lambda: self._fetch(0).error == 0 and self.proxy.hits > 30 and problems())
                 assert self.topic.mark(raw.EARLIEST_LOCAL) <= written, "segments that are not copied stay on the disk"
                 self.topic.read(written)
             self._grow(0)
