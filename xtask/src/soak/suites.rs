@@ -65,15 +65,25 @@ const SEARCHES: SuiteTable = &[
     ("streams-kills", "cargo test --release -p ottla-streams --test streams -- --ignored after_50_kills"),
 ];
 
-/// The lanes `*figures` belong to these too.
+/// The lanes `*figures` belong to these too. Those with many workloads or a JVM get the sizes and warm-ups of the manual's
+/// figures, because their defaults take hours.
 #[rustfmt::skip]
 const FIGURES: SuiteTable = &[
     ("console-scale", "interop/run console-scale"),
+    ("databases-figures", "interop/run databases-figures --prepare 110"),
+    ("distance-figures", "interop/run distance-figures --prepare 240 --rounds 3 --seconds 5 --records 30000"),
     ("hostile-clients", "cargo test --release -p ottla-cli --test tools hostile::"),
+    ("lake-figures", "interop/run lake-figures --prepare 120"),
     ("large-acls", "cargo test --release -p ottla-metadata --lib a_hundred_thousand_acls"),
     ("large-broker", "cargo test --release -p ottla-broker --test sockets large:: -- --nocapture --test-threads=1"),
     ("large-metadata", "cargo test --release -p ottla-metadata --test large -- --nocapture"),
     ("large-plans", "cargo test --release -p ottla-balance --lib -- --ignored --nocapture"),
+    ("mirror-figures", "interop/run mirror-figures --prepare 100"),
+    ("read-figures", "interop/run read-figures --seconds 5"),
+    ("share-figures", "interop/run share-figures --prepare 85"),
+    ("sql-figures", "interop/run sql-figures --records 400000 --prepare 15"),
+    ("view-figures", "interop/run view-figures --records 200000 --prepare 1 --only streams,flink,nexmark && \
+        interop/run view-figures --records 1000000 --seconds 30 --only scaling,latency,growth,memory,idle"),
 ];
 
 /// It takes a picture for the manual, and proves nothing.
