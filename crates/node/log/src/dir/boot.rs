@@ -7,6 +7,7 @@
 //! boot, a new mount or a failed sync, everything above the recovery points is checked.
 
 use ottla_host::Disk;
+use ottla_host::disk::{Open, write_all_at};
 use std::path::Path;
 
 /// Name of the file in a log directory. Apache Kafka ignores it.
@@ -59,6 +60,18 @@ impl Boot {
         self.is_same_boot(now)
             && self.mount_id == now.mount_id
             && now.mount_id.as_ref().is_some_and(|id| !id.is_empty())
+    }
+}
+
+/// Records that a sync has failed in the log directory `dir`. The file is overwritten in place, which needs no space on a
+/// full disk. It is not synced, because the device may fail again. The page cache is enough: after a reboot, everything is
+/// checked anyway.
+pub(super) fn note_sync_failed(disk: &dyn Disk, dir: &Path) {
+    let path = dir.join(BOOT);
+    let note = Boot::now(disk, dir, true).write();
+    let written = disk.open(&path, Open::Write).and_then(|file| write_all_at(&*file, note.as_bytes(), 0));
+    if let Err(error) = written.or_else(|_| disk.replace(&path, note.as_bytes(), false)) {
+        tracing::error!(dir = %dir.display(), %error, "the failed sync could not be noted");
     }
 }
 

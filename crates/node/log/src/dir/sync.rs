@@ -1,10 +1,8 @@
 //! Syncing files and directories, and what a failed sync means for the log directory.
 
-use super::LogDir;
-use super::boot::{BOOT, Boot};
 use super::entries::EntriesSync;
+use super::{LogDir, boot};
 use ottla_host::File;
-use ottla_host::disk::{Open, write_all_at};
 use ottla_host::planted::{self, Bug};
 use ottla_host::reserves::Shortage;
 use ottla_wire::ids::Offset;
@@ -137,19 +135,8 @@ impl LogDir {
     /// Records in `.ottla-boot` that the page cache cannot be trusted during this boot, and takes the directory
     /// offline.
     pub(crate) fn sync_failed(&self, error: &io::Error) -> SyncFailed {
-        if let Err(error) = self.note_sync_failed() {
-            tracing::error!(dir = %self.path().display(), %error, "the failed sync could not be noted");
-        }
+        boot::note_sync_failed(self.disk(), self.path());
         self.fail("sync", error);
         SyncFailed
-    }
-
-    /// Overwrites `.ottla-boot` in place, which needs no space on a full disk. The file is not synced, because the
-    /// device may fail again. The page cache is enough: after a reboot, everything is checked anyway.
-    fn note_sync_failed(&self) -> io::Result<()> {
-        let path = self.path().join(BOOT);
-        let note = Boot::now(self.disk(), self.path(), true).write();
-        let written = self.disk().open(&path, Open::Write).and_then(|file| write_all_at(&*file, note.as_bytes(), 0));
-        written.or_else(|_| self.disk().replace(&path, note.as_bytes(), false))
     }
 }

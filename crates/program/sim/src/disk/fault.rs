@@ -26,6 +26,8 @@ pub enum Fault {
     NoSpace,
     /// A sync fails with EIO; some pages are lost and count as clean.
     SyncError,
+    /// The sync of a directory fails with EIO, and its entries stay unsynced.
+    DirectorySyncError,
     /// A truncation fails with EIO.
     TruncateError,
     /// A read fails with EIO.
@@ -73,6 +75,7 @@ impl Fault {
             Fault::WriteError => "write error",
             Fault::NoSpace => "no space",
             Fault::SyncError => "sync error",
+            Fault::DirectorySyncError => "directory sync error",
             Fault::TruncateError => "truncate error",
             Fault::ReadError => "read error",
         }
@@ -83,6 +86,7 @@ impl Fault {
             Fault::ShortWrite | Fault::WriteError => operation == Operation::Write,
             Fault::NoSpace => matches!(operation, Operation::Write | Operation::Reserve | Operation::Create),
             Fault::SyncError => operation == Operation::Sync,
+            Fault::DirectorySyncError => operation == Operation::SyncDir,
             Fault::TruncateError => operation == Operation::SetLen,
             Fault::ReadError => false,
         }

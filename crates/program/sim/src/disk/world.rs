@@ -175,6 +175,7 @@ impl World {
     ) -> io::Result<T> {
         match self.begin(operation, path) {
             Ok(None) => change(&mut self.names),
+            Ok(Some(Fault::DirectorySyncError)) => Err(eio()),
             Ok(Some(_)) => Err(enospc()),
             Err(how) => {
                 if self.random.coin() {

@@ -2,7 +2,7 @@
 
 use super::claim::{Claim, METADATA_TOPIC};
 use super::spares::Spares;
-use crate::dir::boot::BOOT;
+use crate::dir::boot::{self, BOOT};
 use ottla_host::disk::{DirLock, Entry, Open, Space, Stat};
 use ottla_host::reserves::Shortage;
 use ottla_host::{BoxFuture, Disk, File};
@@ -14,6 +14,18 @@ fn claim_of(path: &Path) -> Claim {
     let mut names = path.iter().rev().take(2).filter_map(|name| name.to_str());
     let is_vital = names.any(|name| name == BOOT || name.strip_suffix("-0") == Some(METADATA_TOPIC));
     if is_vital { Claim::Quorum } else { Claim::Upkeep }
+}
+
+impl Spares {
+    /// Records a failed sync for the next start, whatever the caller does with the error. A shortage, a missing path and a
+    /// lack of rights end the work before its fsync. The parent of the log directory may be on a file system without one.
+    fn note_failed_sync(&self, path: &Path, error: &io::Error) {
+        let is_before_sync = Shortage::of(error).is_some()
+            || matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied);
+        if !is_before_sync && path.starts_with(&self.dir) {
+            boot::note_sync_failed(self, &self.dir);
+        }
+    }
 }
 
 impl Disk for Spares {
@@ -47,10 +59,11 @@ impl Disk for Spares {
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         // Only the opening of the directory is repeated. A second fsync could hide the failure of the first.
-        self.retry(Claim::Quorum, || match self.disk.sync_dir(path) {
+        let synced = self.retry(Claim::Quorum, || match self.disk.sync_dir(path) {
             Err(error) if Shortage::of(&error) == Some(Shortage::Descriptors) => Err(error),
             synced => Ok(synced),
-        })?
+        })?;
+        synced.inspect_err(|error| self.note_failed_sync(path, error))
     }
 
     fn space(&self, path: &Path) -> io::Result<Space> {
@@ -74,6 +87,10 @@ impl Disk for Spares {
     }
 
     fn replace(&self, path: &Path, bytes: &[u8], durable: bool) -> io::Result<()> {
-        self.retry(claim_of(path), || self.disk.replace(path, bytes, durable))
+        let replaced = self.retry(claim_of(path), || self.disk.replace(path, bytes, durable));
+        if durable && let Err(error) = &replaced {
+            self.note_failed_sync(path, error);
+        }
+        replaced
     }
 }

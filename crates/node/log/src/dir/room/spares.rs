@@ -35,7 +35,7 @@ pub(crate) struct Spares {
     /// The disk without retries.
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) files: FileCache,
-    dir: PathBuf,
+    pub(super) dir: PathBuf,
     descriptors: Mutex<Vec<Arc<dyn File>>>,
     /// The largest size of the ballast that this process has seen. It is locked while the size changes.
     whole_ballast: Mutex<u64>,

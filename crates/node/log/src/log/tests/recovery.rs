@@ -175,6 +175,34 @@ fn after_a_failed_sync_readers_see_what_the_device_has() {
 }
 
 #[test]
+fn start_after_a_failed_sync_of_a_directory_does_not_trust_the_page_cache() {
+    let truncate = |log: &mut Log| log.truncate_fully(Offset(1000), NOW);
+    let replace = |log: &mut Log| log.view().log_dir().disk().replace(&file("small"), b"text", true);
+    for work in [truncate, replace] {
+        let world = World::new(small());
+        let mut log = world.create();
+        fill(&mut log, 40);
+        world.disk.fail_next(Fault::DirectorySyncError, "t-0", 1);
+        work(&mut log).unwrap_err();
+        drop(log);
+        again(&world, Crash::Process);
+        assert_eq!(world.dir().last_end(), LastEnd::SyncFailed);
+    }
+}
+
+#[test]
+fn directory_that_is_gone_or_above_the_log_directory_counts_as_no_failed_sync() {
+    let world = World::new(small());
+    let dir = world.dir();
+    dir.disk().sync_dir(Path::new("/d/deleted-0")).unwrap_err();
+    world.disk.fail_next(Fault::DirectorySyncError, "/", 1);
+    dir.disk().sync_dir(Path::new("/")).unwrap_err();
+    drop(dir);
+    again(&world, Crash::Process);
+    assert_eq!(world.dir().last_end(), LastEnd::Killed);
+}
+
+#[test]
 fn damage_behind_the_recovery_point_cuts_the_log_there() {
     let world = World::new(small());
     let mut log = world.create();
