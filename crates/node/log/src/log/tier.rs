@@ -224,7 +224,10 @@ impl Log {
         self.view.set_start(start.0);
         self.view.set_unstable(self.producers.first_unstable());
         self.set_copied(end);
-        self.create_empty_active()?;
+        // The journal must not name this segment yet: the replay of an earlier restart would create it without its snapshot.
+        if let Some(active) = &self.active {
+            active.segment.create_log_file(self.home())?;
+        }
         self.home().disk().sync_dir(&self.home().path())?;
         self.recovery_point = end.0;
         self.view.all_journalled();
