@@ -6,7 +6,7 @@ use super::block::{Block, BlockHeader, HEADER, UNIT};
 use super::entry::{Entry, Kind};
 use super::replaced::Replaced;
 use super::section::SECTIONS;
-use crate::dir::boot::LastEnd;
+use crate::dir::boot::{self, LastEnd};
 use crate::dir::names::{DirKind, FileKind};
 use ottla_host::disk::{Open, read_exact_at, write_all_at};
 use ottla_host::{Disk, File};
@@ -272,7 +272,9 @@ impl<'a> Target<'a> {
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.open.values().try_for_each(|file| file.sync())?;
+        // A second sync would succeed without the lost pages, so the next start has to write the entries again.
+        let synced = self.open.values().try_for_each(|file| file.sync());
+        synced.inspect_err(|_| boot::note_sync_failed(self.disk, self.dir))?;
         self.dirs.iter().try_for_each(|dir| self.disk.sync_dir(dir))?;
         self.disk.sync_dir(self.dir)
     }

@@ -17,11 +17,10 @@ fn claim_of(path: &Path) -> Claim {
 }
 
 impl Spares {
-    /// Records a failed sync for the next start, whatever the caller does with the error. A shortage, a missing path and a
-    /// lack of rights end the work before its fsync. The parent of the log directory may be on a file system without one.
+    /// Records a failed sync for the next start, whatever the caller does with the error. A missing path and a lack of rights
+    /// end the work before its fsync. The parent of the log directory may be on a file system without one.
     fn note_failed_sync(&self, path: &Path, error: &io::Error) {
-        let is_before_sync = Shortage::of(error).is_some()
-            || matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied);
+        let is_before_sync = matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied);
         if !is_before_sync && path.starts_with(&self.dir) {
             boot::note_sync_failed(self, &self.dir);
         }
@@ -88,7 +87,11 @@ impl Disk for Spares {
 
     fn replace(&self, path: &Path, bytes: &[u8], durable: bool) -> io::Result<()> {
         let replaced = self.retry(claim_of(path), || self.disk.replace(path, bytes, durable));
-        if durable && let Err(error) = &replaced {
+        // A shortage is the ordinary error of the file's write.
+        if durable
+            && let Err(error) = &replaced
+            && Shortage::of(error).is_none()
+        {
             self.note_failed_sync(path, error);
         }
         replaced

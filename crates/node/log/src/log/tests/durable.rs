@@ -7,7 +7,7 @@ use crate::dir::LogDir;
 use crate::dir::names::FileKind;
 use crate::log::{Appended, Log, Opening};
 use ottla_host::Disk as _;
-use ottla_sim::Crash;
+use ottla_sim::{Crash, Fault, SimDisk};
 use ottla_wire::ids::Offset;
 use std::io;
 use std::path::Path;
@@ -188,8 +188,7 @@ fn a_directory_is_given_free_with_its_logs() {
 #[test]
 fn a_segment_begun_on_a_full_disk_does_not_come_back_over_what_follows() {
     for seed in 0..40 {
-        let world =
-            World { disk: ottla_sim::SimDisk::new(seed), config: LogConfig { preallocate: true, ..world().config } };
+        let world = World { disk: SimDisk::new(seed), config: LogConfig { preallocate: true, ..world().config } };
         let dir = dir(&world).unwrap();
         let mut log = Log::create(&dir, &name(), None, Arc::new(world.config.clone()), NOW).unwrap();
         super::world::fill(&mut log, 5);
@@ -202,6 +201,24 @@ fn a_segment_begun_on_a_full_disk_does_not_come_back_over_what_follows() {
         world.disk.crash(Crash::Power);
         world.disk.restart();
         assert_filled(&world.open(), 0, 100);
+    }
+}
+
+#[test]
+fn failed_sync_of_a_start_after_a_kill_loses_no_journalled_record() {
+    for seed in 0..10 {
+        let (world, mut promised) = (World { disk: SimDisk::new(seed), ..world() }, Promised::default());
+        let config = Arc::new(world.config.clone());
+        let mut log = Log::create(&world.dir_with_large_journal(), &name(), None, config, NOW).unwrap();
+        fill(&mut log, 5, &mut promised).unwrap();
+        drop(log);
+        again(&world, Crash::Process);
+        world.disk.fail_next(Fault::SyncError, ".log", 1);
+        assert!(dir(&world).is_err());
+        drop(world.open());
+        again(&world, Crash::Power);
+        assert_eq!(promised.least, 50);
+        assert_filled(&world.open(), 0, promised.least);
     }
 }
 
