@@ -155,9 +155,9 @@ impl LogDir {
         })?;
         let meta = read_text(disk, &path.join(META_PROPERTIES))?.map(|text| MetaProperties::parse(&text)).transpose();
         let meta = meta.map_err(|error| DirError::Meta { path: path.join(META_PROPERTIES), error })?;
-        let LastUse { last_end, was_ours, broker_epoch } = begin_use(disk, path)?;
-        let (journal_found, replayed) =
-            spares.retry(Claim::Quorum, || journal::settle_at_start(disk, path, last_end)).map_err(io_at(path))?;
+        let LastUse { mut last_end, was_ours, broker_epoch } = begin_use(disk, path)?;
+        let settle = || journal::settle_at_start(disk, path, &mut last_end);
+        let (journal_found, replayed) = spares.retry(Claim::Quorum, settle).map_err(io_at(path))?;
         let files = offsets::FILES.map(|name| path.join(name));
         let [first, second, third, fourth] = files.map(|file| offsets::read(disk, &file).map_err(io_at(&file)));
         let lane = format!("log-dir {}", path.display());

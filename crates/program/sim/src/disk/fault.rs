@@ -26,6 +26,8 @@ pub enum Fault {
     NoSpace,
     /// A sync fails with EIO; some pages are lost and count as clean.
     SyncError,
+    /// The same with ENOSPC, as on a thinly provisioned volume.
+    SyncNoSpace,
     /// The sync of a directory fails with EIO, and its entries stay unsynced.
     DirectorySyncError,
     /// A truncation fails with EIO.
@@ -75,6 +77,7 @@ impl Fault {
             Fault::WriteError => "write error",
             Fault::NoSpace => "no space",
             Fault::SyncError => "sync error",
+            Fault::SyncNoSpace => "no space in sync",
             Fault::DirectorySyncError => "directory sync error",
             Fault::TruncateError => "truncate error",
             Fault::ReadError => "read error",
@@ -85,7 +88,7 @@ impl Fault {
         match self {
             Fault::ShortWrite | Fault::WriteError => operation == Operation::Write,
             Fault::NoSpace => matches!(operation, Operation::Write | Operation::Reserve | Operation::Create),
-            Fault::SyncError => operation == Operation::Sync,
+            Fault::SyncError | Fault::SyncNoSpace => operation == Operation::Sync,
             Fault::DirectorySyncError => operation == Operation::SyncDir,
             Fault::TruncateError => operation == Operation::SetLen,
             Fault::ReadError => false,

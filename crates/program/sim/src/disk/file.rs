@@ -57,9 +57,9 @@ impl SimFile {
                 world.content(self.id)?.end_sync(capture);
                 Ok(())
             }
-            Ok(Some(_)) => {
+            Ok(Some(fault)) => {
                 world.fail_sync(self.id, capture)?;
-                Err(eio())
+                Err(if fault == Fault::SyncNoSpace { enospc() } else { eio() })
             }
             Err(how) => Err(world.crash_in(Operation::Sync, &self.path, how)),
         }

@@ -140,7 +140,7 @@ impl World {
         if let Some(fault) = fault {
             self.meet(fault.name());
         }
-        if fault == Some(Fault::SyncError) {
+        if matches!(fault, Some(Fault::SyncError | Fault::SyncNoSpace)) {
             self.noted_at = self.operations + NOTE_OPERATIONS;
         }
         Ok(fault)

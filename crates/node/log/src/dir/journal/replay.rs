@@ -43,8 +43,9 @@ struct Stored {
 
 /// Settles the journal when a directory is opened. After a power loss or a failed sync, the entries that are not
 /// settled are written to the files. Unless the last shutdown was clean, all files that they refer to are synced. Then
-/// the entries are marked as settled.
-pub(crate) fn settle_at_start(disk: &dyn Disk, dir: &Path, last_end: LastEnd) -> io::Result<(Found, Replayed)> {
+/// the entries are marked as settled. If a sync fails, `last_end` becomes [`LastEnd::SyncFailed`]: a second sync would
+/// succeed without the lost pages, so a repeated call has to write the entries again.
+pub(crate) fn settle_at_start(disk: &dyn Disk, dir: &Path, last_end: &mut LastEnd) -> io::Result<(Found, Replayed)> {
     let path = dir.join(JOURNAL);
     if disk.stat(&path)?.is_none() {
         return Ok((Found::default(), Replayed::default()));
@@ -59,7 +60,7 @@ pub(crate) fn settle_at_start(disk: &dyn Disk, dir: &Path, last_end: LastEnd) ->
         return Ok((found, Replayed::default()));
     }
     let mut target = Target::new(disk, dir, matches!(last_end, LastEnd::Lost | LastEnd::SyncFailed));
-    if last_end != LastEnd::Clean {
+    if *last_end != LastEnd::Clean {
         let unsettled = || blocks.iter().filter(|block| block.header.number > settled);
         for block in unsettled() {
             let mut note = |entry: &Entry<'_>, _: &[u8]| {
@@ -76,7 +77,7 @@ pub(crate) fn settle_at_start(disk: &dyn Disk, dir: &Path, last_end: LastEnd) ->
                 break;
             }
         }
-        target.sync()?;
+        target.sync().inspect_err(|_| *last_end = LastEnd::SyncFailed)?;
     }
     // The mark is written to the next section, because the blocks there are older than all blocks in this section.
     found = Found { last: found.last + 1, section: (found.section + 1) % SECTIONS };
@@ -272,7 +273,7 @@ impl<'a> Target<'a> {
     }
 
     fn sync(&self) -> io::Result<()> {
-        // A second sync would succeed without the lost pages, so the next start has to write the entries again.
+        // `Spares` records a failed sync of a directory, but does not see those of files.
         let synced = self.open.values().try_for_each(|file| file.sync());
         synced.inspect_err(|_| boot::note_sync_failed(self.disk, self.dir))?;
         self.dirs.iter().try_for_each(|dir| self.disk.sync_dir(dir))?;

@@ -206,15 +206,19 @@ fn a_segment_begun_on_a_full_disk_does_not_come_back_over_what_follows() {
 
 #[test]
 fn failed_sync_of_a_start_after_a_kill_loses_no_journalled_record() {
-    for seed in 0..10 {
+    for (seed, fault) in (0..20).zip([Fault::SyncError, Fault::SyncNoSpace].into_iter().cycle()) {
         let (world, mut promised) = (World { disk: SimDisk::new(seed), ..world() }, Promised::default());
         let config = Arc::new(world.config.clone());
         let mut log = Log::create(&world.dir_with_large_journal(), &name(), None, config, NOW).unwrap();
         fill(&mut log, 5, &mut promised).unwrap();
+        // Only a formatted directory keeps reserves.
+        world.disk.replace(Path::new("/d/meta.properties"), b"version=1\nnode.id=1\ncluster.id=c\n", true).unwrap();
+        log.view().log_dir().keep_reserves().unwrap();
         drop(log);
         again(&world, Crash::Process);
-        world.disk.fail_next(Fault::SyncError, ".log", 1);
-        assert!(dir(&world).is_err());
+        world.disk.fail_next(fault, ".log", 1);
+        // A start without space gives up a reserve, and repeats the replay by itself.
+        assert_eq!(dir(&world).is_ok(), fault == Fault::SyncNoSpace);
         drop(world.open());
         again(&world, Crash::Power);
         assert_eq!(promised.least, 50);
