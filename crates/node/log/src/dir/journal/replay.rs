@@ -9,6 +9,7 @@ use super::section::SECTIONS;
 use crate::dir::boot::{self, LastEnd};
 use crate::dir::names::{DirKind, FileKind};
 use ottla_host::disk::{Open, read_exact_at, write_all_at};
+use ottla_host::reserves::Shortage;
 use ottla_host::{Disk, File};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -77,7 +78,13 @@ pub(crate) fn settle_at_start(disk: &dyn Disk, dir: &Path, last_end: &mut LastEn
                 break;
             }
         }
-        target.sync().inspect_err(|_| *last_end = LastEnd::SyncFailed)?;
+        // A lack of descriptors comes before the fsync, so `.ottla-boot` does not record it. Without that record, the next
+        // start would not complete an interrupted replay that writes.
+        target.sync().inspect_err(|error| {
+            if Shortage::of(error) != Some(Shortage::Descriptors) {
+                *last_end = LastEnd::SyncFailed;
+            }
+        })?;
     }
     // The mark is written to the next section, because the blocks there are older than all blocks in this section.
     found = Found { last: found.last + 1, section: (found.section + 1) % SECTIONS };

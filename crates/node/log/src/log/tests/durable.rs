@@ -227,6 +227,28 @@ fn failed_sync_of_a_start_after_a_kill_loses_no_journalled_record() {
 }
 
 #[test]
+fn start_after_a_kill_that_lacks_descriptors_loses_no_journalled_record() {
+    for descriptors in 1..12 {
+        let (world, mut promised) = (world(), Promised::default());
+        let config = Arc::new(world.config.clone());
+        let mut log = Log::create(&world.dir_with_large_journal(), &name(), None, config, NOW).unwrap();
+        fill(&mut log, 5, &mut promised).unwrap();
+        truncate(&mut log, 30, &mut promised).unwrap();
+        fill(&mut log, 40, &mut promised).unwrap();
+        truncate(&mut log, 420, &mut promised).unwrap();
+        fill(&mut log, 2, &mut promised).unwrap();
+        drop(log);
+        again(&world, Crash::Process);
+        world.disk.limits().set_descriptors(descriptors);
+        drop(dir(&world));
+        again(&world, Crash::Process);
+        world.disk.limits().set_descriptors(1_000);
+        assert_eq!(promised.least, 440);
+        assert_filled(&world.open(), 0, promised.least);
+    }
+}
+
+#[test]
 fn segment_whose_deletion_the_journal_has_missed_does_not_come_back_with_a_hole() {
     let (world, mut promised) = (world(), Promised::default());
     let config = Arc::new(world.config.clone());
