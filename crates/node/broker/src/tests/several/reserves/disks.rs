@@ -20,6 +20,7 @@ use ottla_wire::batch::StoredBatches;
 use std::path::Path;
 
 const CAPACITY: u64 = 6 << 20;
+const RESERVE: u64 = CAPACITY / 50;
 const OTHER: &str = "/other";
 /// After these errors, a record may be stored.
 const IN_DOUBT: [ErrorCode; 4] = [
@@ -29,11 +30,11 @@ const IN_DOUBT: [ErrorCode; 4] = [
     ErrorCode::NETWORK_EXCEPTION,
 ];
 
-/// Plays another program that leaves `left` bytes of a disk.
+/// Plays another program that leaves at most `left` bytes of a disk.
 fn fill(disk: &SimDisk, left: u64) {
     let free = disk.space(Path::new(DIR)).unwrap().free;
     let file = disk.open(Path::new(OTHER), Open::Create).unwrap();
-    write_all_at(&*file, &vec![0; (free - left) as usize], file.len().unwrap()).unwrap();
+    write_all_at(&*file, &vec![0; free.saturating_sub(left) as usize], file.len().unwrap()).unwrap();
 }
 
 fn fetch(fetch_offset: i64) -> FetchRequest<'static> {
@@ -135,6 +136,9 @@ fn cluster_outlives_a_topic_that_fills_all_disks() {
     holds_unless(Bug::UnreservedDisk, async |sim| {
         let scene = Scene::with_small_disks(sim).await;
         let count = scene.fill_with_records().await;
+        // After one refusal, a broker refuses all records until twice the reserve is free. A restart forgets that, and would
+        // rightly accept a small record in the space above the reserve.
+        scene.fill_from_outside(RESERVE);
         scene.restart_and_repair(count).await;
     });
 }
