@@ -91,7 +91,12 @@ pub(super) async fn carry_out(
         (Effect::Append { .. }, Some(LeaderResponse { fetched: Some(fetched), connection })) => {
             let bytes = fetched.batches.len();
             let before = (bytes > 0).then(now);
+            let is_outdated = partition.may_have_removed_tail(&fetched).await
+                && !Box::pin(leader_has_tail(&around, &connection, &partition, fetched.from)).await;
             let appended = match partition.catch_up_step(&fetched).await {
+                _ if is_outdated => {
+                    Box::pin(copy_anew(&around, Some(&connection), &partition, fetched.epoch, None)).await
+                }
                 CatchUpStep::Append => partition.append_fetched(fetched).await,
                 CatchUpStep::ProveGap(gap) => Box::pin(pass_gap(&around, &connection, &partition, fetched, gap)).await,
                 CatchUpStep::ProveTail(gap) => {
@@ -197,15 +202,19 @@ async fn pass_tail(
     fetched: FetchedRecords,
     gap: Option<Offset>,
 ) -> Result<(), CopyError> {
-    let deadline = around.host.clock.monotonic() + around.settings.timeout;
-    let read = ReplicaRead { partition: partition.id(), from: fetched.from.plus(-1), bytes_max: 1 };
-    let batches = read.fetch_over(connection, deadline).await.unwrap_or_default();
-    let has_tail =
-        StoredHeader::read(&batches).is_ok_and(|first| Some(first.leader_epoch()) == partition.view().latest_epoch());
+    let has_tail = leader_has_tail(around, connection, partition, fetched.from).await;
     match if has_tail { gap } else { Some(partition.watermark()) } {
         Some(unproven) => pass_gap(around, connection, partition, fetched, unproven).await,
         None => partition.append_fetched(fetched).await,
     }
+}
+
+/// Returns whether the leader has the last batch of the follower's log, which ends at `end`.
+async fn leader_has_tail(around: &Around, connection: &Connection, partition: &Partition, end: Offset) -> bool {
+    let deadline = around.host.clock.monotonic() + around.settings.timeout;
+    let read = ReplicaRead { partition: partition.id(), from: end.plus(-1), bytes_max: 1 };
+    let batches = read.fetch_over(connection, deadline).await.unwrap_or_default();
+    StoredHeader::read(&batches).is_ok_and(|first| Some(first.leader_epoch()) == partition.view().latest_epoch())
 }
 
 /// Requests what a first copy has to know of its leader. The cleaned offset holds only for batches that are fetched afterwards.

@@ -15,6 +15,7 @@ use super::{CopyError, FetchedRecords, Partition};
 use crate::state::Assignment;
 use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
+use ottla_log::EPOCH_JUMP;
 use ottla_log::log::FirstCopy;
 use ottla_wire::batch::{StoredBatches, StoredHeader};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
@@ -128,6 +129,19 @@ impl Partition {
             && StoredHeader::read(&fetched.batches)
                 .ok()
                 .is_none_or(|first| Some(first.leader_epoch()) > self.view.latest_epoch())
+    }
+
+    /// Returns whether this follower's last records may be ones that a mirror's leader has removed, although they were committed.
+    ///
+    /// That leader sees an epoch of its source begin at the first batch that compaction has left. Its table then counts the gap
+    /// before that batch, with the removed records, to the epoch before. So only the last batch itself can prove them.
+    pub async fn may_have_removed_tail(&self, fetched: &FetchedRecords) -> bool {
+        let Ok(next) = StoredHeader::read(&fetched.batches).map(|first| first.leader_epoch()) else { return false };
+        // Leader epochs stay this far above the source's, also for a replica that returns after the mirror has stopped.
+        let is_mirrored = |last: LeaderEpoch| fetched.epoch.0 - last.0 >= EPOCH_JUMP / 2;
+        self.view.latest_epoch().is_some_and(|last| last < next && is_mirrored(last))
+            && self.view.start() < self.view.end()
+            && self.queue.when_free(self, |writer| writer.log.config().compact && writer.new_copy.is_none()).await
     }
 
     /// Begins or continues a first copy under the leader that has sent `fetched`, and has purged and cleaned up to these offsets.

@@ -244,6 +244,36 @@ fn recovery_brings_back_what_compaction_has_dropped_for_the_removed_records() {
 }
 
 #[test]
+fn absent_replica_drops_a_removed_record_that_lies_in_a_gap_of_the_source() {
+    for returns_after_stop in [false, true] {
+        Stage { nodes: 3, ..COMPACTED }.play(async |scene| {
+            let (east, west) = (&scene.east, &scene.west);
+            scene.copy("a, lost").await;
+            // The checkpoint of the high watermark covers both records afterwards.
+            scene.sleep(10).await;
+            let away = (west.leader(TOPIC).await + 1) % 3;
+            west.nodes[away].crash(Crash::Process);
+            let first = east.stored(0, TOPIC)[&0].len();
+            west.cut_from(east);
+            east.restart_with(TOPIC, |bytes| bytes.truncate(first));
+            east.write(TOPIC, "x, x").await;
+            compact_away(scene, 1).await;
+            scene.sim.network().heal();
+            west.failure(TOPIC, "offsets 1 to 1").await;
+            west.recover(TOPIC).await;
+            scene.until_equal().await;
+            if returns_after_stop {
+                west.stop(TOPIC).await;
+            }
+            west.restart(away);
+            let is_back = async || west.describe(TOPIC).await.filter(|topic| topic.partitions[0].isr.len() == 3);
+            west.until("the replica is in sync", is_back).await;
+            assert_eq!(batches::table(&west.stored(away, TOPIC)), batches::table(&east.stored(0, TOPIC)));
+        });
+    }
+}
+
+#[test]
 fn recovery_brings_back_what_was_deleted_with_the_removed_records() {
     TRIPLE.play(async |scene| {
         let (east, west) = (&scene.east, &scene.west);
