@@ -1,4 +1,4 @@
-//! Reads committed batches from any replica of another broker, which may be Apache Kafka.
+//! Reads batches from any replica of another broker, which may be Apache Kafka.
 
 use super::brokers::Brokers;
 use super::epoch_ends::{DEBUGGING_REPLICA, VERSION};
@@ -17,6 +17,8 @@ pub(crate) const PURGED_END: i64 = -1_000_002;
 pub(crate) const CLEANED_END: i64 = -1_000_003;
 /// The same for the bytes of the log, which the response has in place of an offset.
 pub(crate) const LOG_BYTES: i64 = -1_000_004;
+/// The rack with which a replica read also gets the batches above the high watermark. Apache Kafka knows no such rack, and ignores it.
+pub(crate) const UP_TO_LOG_END: &str = "_ottla_log_end";
 
 /// A part of a replica's log.
 #[derive(Clone, Copy)]
@@ -28,7 +30,7 @@ pub(crate) struct ReplicaRead {
 }
 
 impl ReplicaRead {
-    /// Returns the batches, which are not verified.
+    /// Returns committed batches, which are not verified.
     pub(crate) async fn fetch(
         self,
         brokers: &Brokers,
@@ -41,6 +43,15 @@ impl ReplicaRead {
 
     /// Like [`ReplicaRead::fetch`], for a caller that has a connection to the broker.
     pub(crate) async fn fetch_over(self, connection: &Connection, deadline: Monotonic) -> Result<Bytes, ErrorCode> {
+        self.send(connection, deadline, "").await
+    }
+
+    /// Like [`ReplicaRead::fetch_over`], with the uncommitted batches too if the broker knows [`UP_TO_LOG_END`].
+    pub(crate) async fn fetch_to_end(self, connection: &Connection, deadline: Monotonic) -> Result<Bytes, ErrorCode> {
+        self.send(connection, deadline, UP_TO_LOG_END).await
+    }
+
+    async fn send(self, connection: &Connection, deadline: Monotonic, rack: &str) -> Result<Bytes, ErrorCode> {
         let partition = FetchPartition {
             partition: self.partition.index.0,
             fetch_offset: self.from.0,
@@ -51,6 +62,7 @@ impl ReplicaRead {
         let request = FetchRequest {
             replica_id: DEBUGGING_REPLICA,
             min_bytes: 1,
+            rack_id: rack.into(),
             topics: vec![topic],
             ..FetchRequest::default()
         };

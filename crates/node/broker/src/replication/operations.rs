@@ -91,20 +91,7 @@ pub(super) async fn carry_out(
         (Effect::Append { .. }, Some(LeaderResponse { fetched: Some(fetched), connection })) => {
             let bytes = fetched.batches.len();
             let before = (bytes > 0).then(now);
-            let is_outdated = partition.may_have_removed_tail(&fetched).await
-                && !Box::pin(leader_has_tail(&around, &connection, &partition, fetched.from)).await;
-            let appended = match partition.catch_up_step(&fetched).await {
-                _ if is_outdated => {
-                    Box::pin(copy_anew(&around, Some(&connection), &partition, fetched.epoch, None)).await
-                }
-                CatchUpStep::Append => partition.append_fetched(fetched).await,
-                CatchUpStep::ProveGap(gap) => Box::pin(pass_gap(&around, &connection, &partition, fetched, gap)).await,
-                CatchUpStep::ProveTail(gap) => {
-                    Box::pin(pass_tail(&around, &connection, &partition, fetched, gap)).await
-                }
-                CatchUpStep::MeetLeader => Box::pin(meet_leader(&around, &connection, &partition, &fetched)).await,
-                CatchUpStep::ExtendCopy => Box::pin(partition.extend_copy(fetched)).await,
-            };
+            let appended = take_batches(&around, &connection, &partition, fetched).await;
             if let Some(before) = before {
                 around.copied_bytes.add(bytes as u64);
                 began = Some(before + around.throttle(&partition, bytes).await);
@@ -138,6 +125,46 @@ pub(super) async fn carry_out(
         around.timings.record_copy(now().since(began));
     }
     finished
+}
+
+/// Appends the batches of a response, unless the log has to be compared or copied first.
+async fn take_batches(
+    around: &Around,
+    connection: &Connection,
+    partition: &Arc<Partition>,
+    fetched: FetchedRecords,
+) -> Result<(), CopyError> {
+    if partition.may_have_removed_tail(&fetched).await
+        && Box::pin(leader_lacks_tail(around, connection, partition, fetched.from)).await?
+    {
+        return Box::pin(copy_anew(around, Some(connection), partition, fetched.epoch, None)).await;
+    }
+    match partition.catch_up_step(&fetched).await {
+        CatchUpStep::Append => partition.append_fetched(fetched).await,
+        CatchUpStep::ProveGap(gap) => Box::pin(pass_gap(around, connection, partition, fetched, gap)).await,
+        CatchUpStep::ProveTail(gap) => Box::pin(pass_tail(around, connection, partition, fetched, gap)).await,
+        CatchUpStep::MeetLeader => Box::pin(meet_leader(around, connection, partition, &fetched)).await,
+        CatchUpStep::ExtendCopy => Box::pin(partition.extend_copy(fetched)).await,
+    }
+}
+
+/// Returns whether the leader shows a batch of another epoch in place of the last one before `end`. Then a recovery has removed
+/// that batch, or compaction has and the follower lacks committed records. In neither case does the partition rely on it.
+///
+/// The read goes up to the leader's end, because its high watermark is low after a recovery.
+async fn leader_lacks_tail(
+    around: &Around,
+    connection: &Connection,
+    partition: &Partition,
+    end: Offset,
+) -> Result<bool, CopyError> {
+    let deadline = around.host.clock.monotonic() + around.settings.timeout;
+    let read = ReplicaRead { partition: partition.id(), from: end.plus(-1), bytes_max: 1 };
+    let batches = match read.fetch_to_end(connection, deadline).await {
+        Err(code) if code.retriable() => return Err(CopyError::Changed),
+        fetched => fetched.unwrap_or_default(),
+    };
+    Ok(StoredHeader::read(&batches).is_ok_and(|first| Some(first.leader_epoch()) != partition.view().latest_epoch()))
 }
 
 /// Takes the high watermark and the log start of a response, and drops its batches.
@@ -202,19 +229,15 @@ async fn pass_tail(
     fetched: FetchedRecords,
     gap: Option<Offset>,
 ) -> Result<(), CopyError> {
-    let has_tail = leader_has_tail(around, connection, partition, fetched.from).await;
+    let deadline = around.host.clock.monotonic() + around.settings.timeout;
+    let read = ReplicaRead { partition: partition.id(), from: fetched.from.plus(-1), bytes_max: 1 };
+    let batches = read.fetch_over(connection, deadline).await.unwrap_or_default();
+    let has_tail =
+        StoredHeader::read(&batches).is_ok_and(|first| Some(first.leader_epoch()) == partition.view().latest_epoch());
     match if has_tail { gap } else { Some(partition.watermark()) } {
         Some(unproven) => pass_gap(around, connection, partition, fetched, unproven).await,
         None => partition.append_fetched(fetched).await,
     }
-}
-
-/// Returns whether the leader has the last batch of the follower's log, which ends at `end`.
-async fn leader_has_tail(around: &Around, connection: &Connection, partition: &Partition, end: Offset) -> bool {
-    let deadline = around.host.clock.monotonic() + around.settings.timeout;
-    let read = ReplicaRead { partition: partition.id(), from: end.plus(-1), bytes_max: 1 };
-    let batches = read.fetch_over(connection, deadline).await.unwrap_or_default();
-    StoredHeader::read(&batches).is_ok_and(|first| Some(first.leader_epoch()) == partition.view().latest_epoch())
 }
 
 /// Requests what a first copy has to know of its leader. The cleaned offset holds only for batches that are fetched afterwards.

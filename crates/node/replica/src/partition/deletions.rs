@@ -141,7 +141,7 @@ impl Partition {
         let is_mirrored = |last: LeaderEpoch| fetched.epoch.0 - last.0 >= EPOCH_JUMP / 2;
         self.view.latest_epoch().is_some_and(|last| last < next && is_mirrored(last))
             && self.view.start() < self.view.end()
-            && self.queue.when_free(self, |writer| writer.log.config().compact && writer.new_copy.is_none()).await
+            && self.queue.when_free(self, |writer| writer.log.may_have_gaps() && writer.new_copy.is_none()).await
     }
 
     /// Begins or continues a first copy under the leader that has sent `fetched`, and has purged and cleaned up to these offsets.

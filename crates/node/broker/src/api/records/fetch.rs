@@ -21,6 +21,7 @@ use crate::api::serving::sessions::{Audience, Turn, Wanted, fresh_id};
 use crate::api::session::Stage;
 use crate::partitions::TopicReplicas;
 use crate::peers::epoch_ends::DEBUGGING_REPLICA;
+use crate::peers::replica_reads::UP_TO_LOG_END;
 use crate::timings::{FETCH_CONSUMER, FETCH_FOLLOWER};
 use local::LocalReads;
 use look::{Follower, Look, Looked, Place, Replicas, Tiered, note_progress, reading};
@@ -202,6 +203,7 @@ fn limits(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, follower: Opti
     Limits {
         upto: match (follower, call.request.isolation_level) {
             (Some(_), _) => ReadLimit::End,
+            (None, _) if call.request.rack_id == UP_TO_LOG_END && is_replica_read(cx, call) => ReadLimit::End,
             (None, 1) => ReadLimit::Stable,
             (None, _) => ReadLimit::Watermark,
         },

@@ -2,7 +2,7 @@
 
 use super::batches;
 use super::scene::{SINGLE, Scene, Stage, TOPIC, TRIPLE, catches};
-use super::site::SECOND;
+use super::site::{SECOND, Site};
 use ottla_client::admin::{Acl, At, Configs, Operation, Records, ResourceKind, Topic};
 use ottla_client::{Start, TopicPartition};
 use ottla_host::planted::Bug;
@@ -245,13 +245,16 @@ fn recovery_brings_back_what_compaction_has_dropped_for_the_removed_records() {
 
 #[test]
 fn absent_replica_drops_a_removed_record_that_lies_in_a_gap_of_the_source() {
-    for returns_after_stop in [false, true] {
+    // With a minimum of three, the high watermark stays below the replica's end until it has returned.
+    for (returns_after_stop, min_insync) in [(false, 2), (true, 2), (false, 3)] {
         Stage { nodes: 3, ..COMPACTED }.play(async |scene| {
             let (east, west) = (&scene.east, &scene.west);
             scene.copy("a, lost").await;
             // The checkpoint of the high watermark covers both records afterwards.
             scene.sleep(10).await;
-            let away = (west.leader(TOPIC).await + 1) % 3;
+            west.set(Configs::topic(TOPIC), &format!("min.insync.replicas={min_insync}")).await;
+            let leader = west.leader(TOPIC).await;
+            let away = (leader + 1) % 3;
             west.nodes[away].crash(Crash::Process);
             let first = east.stored(0, TOPIC)[&0].len();
             west.cut_from(east);
@@ -261,14 +264,16 @@ fn absent_replica_drops_a_removed_record_that_lies_in_a_gap_of_the_source() {
             scene.sim.network().heal();
             west.failure(TOPIC, "offsets 1 to 1").await;
             west.recover(TOPIC).await;
-            scene.until_equal().await;
+            let table = |site: &Site, at| batches::table(&site.stored(at, TOPIC));
+            west.until("the leader has recovered", async || (table(west, leader) == table(east, 0)).then_some(()))
+                .await;
             if returns_after_stop {
                 west.stop(TOPIC).await;
             }
             west.restart(away);
             let is_back = async || west.describe(TOPIC).await.filter(|topic| topic.partitions[0].isr.len() == 3);
             west.until("the replica is in sync", is_back).await;
-            assert_eq!(batches::table(&west.stored(away, TOPIC)), batches::table(&east.stored(0, TOPIC)));
+            assert_eq!(table(west, away), table(east, 0), "min.insync.replicas={min_insync}");
         });
     }
 }

@@ -19,7 +19,7 @@ pub(super) fn note_rack(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, 
         if let Some(rack) = cx.cluster.image().broker(follower.id).and_then(|broker| broker.rack.as_deref()) {
             call.peer.presence.set_rack(rack);
         }
-    } else if !call.request.rack_id.is_empty() {
+    } else if !call.request.rack_id.is_empty() && call.request.replica_id != DEBUGGING_REPLICA {
         call.peer.presence.set_rack(&call.request.rack_id);
     }
 }
