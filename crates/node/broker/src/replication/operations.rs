@@ -137,7 +137,8 @@ async fn take_batches(
     if partition.may_have_removed_tail(&fetched).await
         && Box::pin(leader_lacks_tail(around, connection, partition, fetched.from)).await?
     {
-        return Box::pin(copy_anew(around, Some(connection), partition, fetched.epoch, None)).await;
+        // The leader has counted this fetch, and may add the replica to the ISR. So even a new replica keeps its log.
+        return Box::pin(copy_beside(around, Some(connection), partition, fetched.epoch, None)).await;
     }
     match partition.catch_up_step(&fetched).await {
         CatchUpStep::Append => partition.append_fetched(fetched).await,
@@ -277,6 +278,17 @@ async fn copy_anew(
     if partition.discard_copy(epoch, parting, around.is_surplus(partition)).await? {
         return Ok(());
     }
+    copy_beside(around, connection, partition, epoch, parting).await
+}
+
+/// Begins a new copy beside the log.
+async fn copy_beside(
+    around: &Around,
+    connection: Option<&Connection>,
+    partition: &Arc<Partition>,
+    epoch: LeaderEpoch,
+    parting: Option<PartingPoint>,
+) -> Result<(), CopyError> {
     let size = match connection {
         Some(connection) => ask_log_figure(around, connection, partition, epoch, LOG_BYTES).await?,
         None => None,
