@@ -141,6 +141,10 @@ impl Log {
         let active = self.reload_segment(last.base(), position, now)?;
         active.segment.truncate_aborted(self.home(), end)?;
         self.install(before, active);
+        // If `end` was inside a batch, the log ends before it. The next records must not count as journalled, copied or compacted.
+        let log_end = self.view.end();
+        self.view.truncated(log_end.0);
+        self.cleaned = self.cleaned.map(|cleaned| cleaned.min(log_end));
         self.journal_change(Kind::Cut, last.base(), position);
         Ok(())
     }

@@ -249,6 +249,18 @@ fn start_after_a_kill_that_lacks_descriptors_loses_no_journalled_record() {
 }
 
 #[test]
+fn record_after_a_truncation_inside_a_batch_counts_only_once_it_is_journalled() {
+    let (world, mut promised) = (world(), Promised::default());
+    let config = Arc::new(world.config.clone());
+    let mut log = Log::create(&world.dir_with_large_journal(), &name(), None, config, NOW).unwrap();
+    fill(&mut log, 5, &mut promised).unwrap();
+    log.truncate_to(Offset(45), NOW).unwrap();
+    world.disk.fail_next(Fault::WriteError, "journal", 1);
+    append_all(&mut log, &[batch(40, 10, 40, None)]);
+    assert_eq!((log.view().end(), log.view().journalled_end()), (Offset(50), Offset(40)));
+}
+
+#[test]
 fn segment_whose_deletion_the_journal_has_missed_does_not_come_back_with_a_hole() {
     let (world, mut promised) = (world(), Promised::default());
     let config = Arc::new(world.config.clone());
