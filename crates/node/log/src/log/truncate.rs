@@ -39,15 +39,16 @@ impl Log {
             return Ok(true);
         }
         let kept = segments.partition_point(|segment| segment.base() <= end.0);
-        // Otherwise keys that are written again above `end` would count as compacted.
-        self.cleaned = self.cleaned.map(|cleaned| cleaned.min(end));
         self.gaps = self.gaps.up_to(end);
         // The truncated segment must be synced again, including its new length.
         self.recovery_point = self.recovery_point.min(segments[kept - 1].base());
         self.limit_flushes(segments[kept - 1].base());
-        self.cut_segments(&segments[..kept], &segments[kept..], end.0, now)?;
-        self.remove_snapshots(|offset| offset > end.0)?;
+        let cut = self.cut_segments(&segments[..kept], &segments[kept..], end.0, now);
         let log_end = self.view.end();
+        // Otherwise keys that are written again above the new end would count as compacted, also after a cut that fails halfway.
+        self.cleaned = self.cleaned.map(|cleaned| cleaned.min(log_end));
+        cut?;
+        self.remove_snapshots(|offset| offset > end.0)?;
         self.update_epochs(|epochs| epochs.truncate_end(log_end));
         self.write_epochs()?;
         if self.view.start() > log_end {
@@ -141,10 +142,8 @@ impl Log {
         let active = self.reload_segment(last.base(), position, now)?;
         active.segment.truncate_aborted(self.home(), end)?;
         self.install(before, active);
-        // If `end` was inside a batch, the log ends before it. The next records must not count as journalled, copied or compacted.
-        let log_end = self.view.end();
-        self.view.truncated(log_end.0);
-        self.cleaned = self.cleaned.map(|cleaned| cleaned.min(log_end));
+        // If `end` was inside a batch, the log ends before it. The next records must not count as journalled or copied.
+        self.view.truncated(self.end());
         self.journal_change(Kind::Cut, last.base(), position);
         Ok(())
     }
