@@ -10,8 +10,8 @@ mod sync;
 
 pub use partition::{
     AppendError, BrokerContext, CatchUpStep, Change, ChangeSignal, CheckpointKind, CopyError, CopyPlan, FetchError,
-    FetchedRecords, Identity, NotFollower, PartingPoint, Partition, Proposals, ReadLimit, ReadOptions, RequiredAcks,
-    StalledRead, Ticket, TransactionEnd, Unavailable, Watcher, Watching, Written,
+    FetchedRecords, Identity, LeaderTail, NotFollower, PartingPoint, Partition, Proposals, ReadLimit, ReadOptions,
+    RequiredAcks, StalledRead, Ticket, TransactionEnd, Unavailable, Watcher, Watching, Written,
 };
 
 #[cfg(test)]

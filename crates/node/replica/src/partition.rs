@@ -32,7 +32,7 @@ pub use answers::{
 };
 pub use checkpoints::CheckpointKind;
 pub use context::{BrokerContext, Proposals};
-pub use deletions::CatchUpStep;
+pub use deletions::{CatchUpStep, LeaderTail};
 pub use follow::FetchedRecords;
 pub use markers::TransactionEnd;
 pub use new_copy::CopyPlan;

@@ -20,6 +20,14 @@ pub(crate) const LOG_BYTES: i64 = -1_000_004;
 /// The rack with which a replica read also gets the batches above the high watermark. Apache Kafka knows no such rack, and ignores it.
 pub(crate) const UP_TO_LOG_END: &str = "_ottla_log_end";
 
+/// How far a replica read can reach.
+#[derive(Clone, Copy)]
+pub(crate) enum ReadLimit {
+    HighWatermark,
+    /// A broker that does not know [`UP_TO_LOG_END`] stops at the high watermark.
+    LogEnd,
+}
+
 /// A part of a replica's log.
 #[derive(Clone, Copy)]
 pub(crate) struct ReplicaRead {
@@ -38,20 +46,20 @@ impl ReplicaRead {
         deadline: Monotonic,
     ) -> Result<Bytes, ErrorCode> {
         let connection = brokers.connection_until(broker, deadline).await.ok_or(ErrorCode::NETWORK_EXCEPTION)?;
-        self.fetch_over(&connection, deadline).await
+        self.fetch_over(&connection, ReadLimit::HighWatermark, deadline).await
     }
 
-    /// Like [`ReplicaRead::fetch`], for a caller that has a connection to the broker.
-    pub(crate) async fn fetch_over(self, connection: &Connection, deadline: Monotonic) -> Result<Bytes, ErrorCode> {
-        self.send(connection, deadline, "").await
-    }
-
-    /// Like [`ReplicaRead::fetch_over`], with the uncommitted batches too if the broker knows [`UP_TO_LOG_END`].
-    pub(crate) async fn fetch_to_end(self, connection: &Connection, deadline: Monotonic) -> Result<Bytes, ErrorCode> {
-        self.send(connection, deadline, UP_TO_LOG_END).await
-    }
-
-    async fn send(self, connection: &Connection, deadline: Monotonic, rack: &str) -> Result<Bytes, ErrorCode> {
+    /// Returns batches up to `limit`, which are not verified.
+    pub(crate) async fn fetch_over(
+        self,
+        connection: &Connection,
+        limit: ReadLimit,
+        deadline: Monotonic,
+    ) -> Result<Bytes, ErrorCode> {
+        let rack = match limit {
+            ReadLimit::HighWatermark => "",
+            ReadLimit::LogEnd => UP_TO_LOG_END,
+        };
         let partition = FetchPartition {
             partition: self.partition.index.0,
             fetch_offset: self.from.0,

@@ -2,14 +2,16 @@
 
 use super::Around;
 use super::request::{self, EARLIEST, LATEST};
-use crate::peers::replica_reads::{CLEANED_END, LOG_BYTES, PURGED_END, ReplicaRead};
+use crate::peers::replica_reads::{CLEANED_END, LOG_BYTES, PURGED_END, ReadLimit, ReplicaRead};
 use bytes::Bytes;
 use ottla_client::Connection;
 use ottla_log::Refusal;
 use ottla_log::epochs::EpochEnd;
 use ottla_log::log::FollowError;
 use ottla_replica::fetch::{Effect, Event, PartitionId, Position};
-use ottla_replica::{CatchUpStep, CopyError, CopyPlan, FetchedRecords, PartingPoint, Partition, Unavailable};
+use ottla_replica::{
+    CatchUpStep, CopyError, CopyPlan, FetchedRecords, LeaderTail, PartingPoint, Partition, Unavailable,
+};
 use ottla_wire::ErrorCode;
 use ottla_wire::batch::StoredHeader;
 use ottla_wire::ids::{LeaderEpoch, Offset};
@@ -134,38 +136,54 @@ async fn take_batches(
     partition: &Arc<Partition>,
     fetched: FetchedRecords,
 ) -> Result<(), CopyError> {
-    if partition.may_have_removed_tail(&fetched).await
-        && Box::pin(leader_lacks_tail(around, connection, partition, fetched.from)).await?
-    {
-        // The leader has counted this fetch, and may add the replica to the ISR. So even a new replica keeps its log.
-        return Box::pin(copy_beside(around, Some(connection), partition, fetched.epoch, None)).await;
-    }
-    match partition.catch_up_step(&fetched).await {
+    match next_step(around, connection, partition, &fetched).await {
         CatchUpStep::Append => partition.append_fetched(fetched).await,
         CatchUpStep::ProveGap(gap) => Box::pin(pass_gap(around, connection, partition, fetched, gap)).await,
-        CatchUpStep::ProveTail(gap) => Box::pin(pass_tail(around, connection, partition, fetched, gap)).await,
+        CatchUpStep::ReadTail => Err(CopyError::Changed),
+        CatchUpStep::CopyBeside => {
+            Box::pin(copy_beside(around, Some(connection), partition, fetched.epoch, None)).await
+        }
         CatchUpStep::MeetLeader => Box::pin(meet_leader(around, connection, partition, &fetched)).await,
         CatchUpStep::ExtendCopy => Box::pin(partition.extend_copy(fetched)).await,
     }
 }
 
-/// Returns whether the leader shows a batch of another epoch in place of the last one before `end`. Then a recovery has removed
-/// that batch, or compaction has and the follower lacks committed records. In neither case does the partition rely on it.
-///
-/// The read goes up to the leader's end, because its high watermark is low after a recovery.
-async fn leader_lacks_tail(
+/// Decides what to do with a response. Returns [`CatchUpStep::ReadTail`] only if that read has failed and must be repeated.
+async fn next_step(
     around: &Around,
     connection: &Connection,
     partition: &Partition,
-    end: Offset,
-) -> Result<bool, CopyError> {
+    fetched: &FetchedRecords,
+) -> CatchUpStep {
+    let step = partition.catch_up_step(fetched, LeaderTail::Unread).await;
+    if step != CatchUpStep::ReadTail {
+        return step;
+    }
+    // The leader's high watermark is low after a recovery.
+    let read = read_leader_batch(around, connection, partition, fetched.from.plus(-1), ReadLimit::LogEnd);
+    let tail = match Box::pin(read).await {
+        Ok(Some((_, epoch))) => LeaderTail::InEpoch(epoch),
+        Ok(None) => LeaderTail::Missing,
+        Err(_) => LeaderTail::Failed,
+    };
+    partition.catch_up_step(fetched, tail).await
+}
+
+/// Returns the base offset and the epoch of the leader's first batch from `from` on. Fails only if the read is worth repeating.
+async fn read_leader_batch(
+    around: &Around,
+    connection: &Connection,
+    partition: &Partition,
+    from: Offset,
+    limit: ReadLimit,
+) -> Result<Option<(Offset, LeaderEpoch)>, CopyError> {
     let deadline = around.host.clock.monotonic() + around.settings.timeout;
-    let read = ReplicaRead { partition: partition.id(), from: end.plus(-1), bytes_max: 1 };
-    let batches = match read.fetch_to_end(connection, deadline).await {
+    let read = ReplicaRead { partition: partition.id(), from, bytes_max: 1 };
+    let batches = match read.fetch_over(connection, limit, deadline).await {
         Err(code) if code.retriable() => return Err(CopyError::Changed),
         fetched => fetched.unwrap_or_default(),
     };
-    Ok(StoredHeader::read(&batches).is_ok_and(|first| Some(first.leader_epoch()) != partition.view().latest_epoch()))
+    Ok(StoredHeader::read(&batches).ok().map(|first| (first.offset(), first.leader_epoch())))
 }
 
 /// Takes the high watermark and the log start of a response, and drops its batches.
@@ -176,9 +194,11 @@ async fn take_offsets(
     mut fetched: FetchedRecords,
 ) -> Result<(), CopyError> {
     fetched.batches = Bytes::new();
-    match partition.catch_up_step(&fetched).await {
-        CatchUpStep::ProveTail(gap) => pass_tail(around, connection, partition, fetched, gap).await,
-        CatchUpStep::Append | CatchUpStep::ProveGap(_) | CatchUpStep::MeetLeader | CatchUpStep::ExtendCopy => {
+    match next_step(around, connection, partition, &fetched).await {
+        CatchUpStep::ProveGap(gap) => pass_gap(around, connection, partition, fetched, gap).await,
+        // Only a response with batches leads to these.
+        CatchUpStep::ReadTail | CatchUpStep::CopyBeside => Err(CopyError::Changed),
+        CatchUpStep::Append | CatchUpStep::MeetLeader | CatchUpStep::ExtendCopy => {
             partition.append_fetched(fetched).await
         }
     }
@@ -195,13 +215,9 @@ async fn truncate_for(
 ) -> Result<(), CopyError> {
     let mut proven_from = leader.end;
     if leader.end <= partition.view().start() && partition.when_free(|log| log.may_have_gaps()).await {
-        let deadline = around.host.clock.monotonic() + around.settings.timeout;
-        let read = ReplicaRead { partition: partition.id(), from: leader.end, bytes_max: 1 };
-        let batches = match read.fetch_over(connection.ok_or(CopyError::Changed)?, deadline).await {
-            Err(code) if code.retriable() => return Err(CopyError::Changed),
-            fetched => fetched.unwrap_or_default(),
-        };
-        proven_from = StoredHeader::read(&batches).map_or(leader.end, |first| first.offset().max(leader.end));
+        let connection = connection.ok_or(CopyError::Changed)?;
+        let first = read_leader_batch(around, connection, partition, leader.end, ReadLimit::HighWatermark).await?;
+        proven_from = first.map_or(leader.end, |(offset, _)| offset.max(leader.end));
     }
     partition.truncate_for(epoch, leader, proven_from).await
 }
@@ -218,26 +234,6 @@ async fn pass_gap(
     match ask_log_figure(around, connection, partition, fetched.epoch, PURGED_END).await? {
         Some(purged) if purged <= gap => partition.append_fetched(fetched).await,
         Some(_) | None => copy_anew(around, Some(connection), partition, fetched.epoch, None).await,
-    }
-}
-
-/// Takes a response that may commit the tail of the log, if the leader has the follower's last batch or knows exactly where that batch's epoch ends.
-/// A leader that has copied compacted records does not, and its purged end covers them.
-async fn pass_tail(
-    around: &Around,
-    connection: &Connection,
-    partition: &Arc<Partition>,
-    fetched: FetchedRecords,
-    gap: Option<Offset>,
-) -> Result<(), CopyError> {
-    let deadline = around.host.clock.monotonic() + around.settings.timeout;
-    let read = ReplicaRead { partition: partition.id(), from: fetched.from.plus(-1), bytes_max: 1 };
-    let batches = read.fetch_over(connection, deadline).await.unwrap_or_default();
-    let has_tail =
-        StoredHeader::read(&batches).is_ok_and(|first| Some(first.leader_epoch()) == partition.view().latest_epoch());
-    match if has_tail { gap } else { Some(partition.watermark()) } {
-        Some(unproven) => pass_gap(around, connection, partition, fetched, unproven).await,
-        None => partition.append_fetched(fetched).await,
     }
 }
 

@@ -41,13 +41,28 @@ pub enum CatchUpStep {
     Append,
     /// Append if the leader has purged nothing from this offset on. Otherwise call [`Partition::copy_anew`].
     ProveGap(Offset),
-    /// The log ends above its high watermark, where the leader's next epoch may seem to begin. That epoch may have begun earlier, in a
-    /// gap. Unless the leader has the log's last batch, prove a gap from the high watermark on. Otherwise prove this one, if any.
-    ProveTail(Option<Offset>),
+    /// The leader's table of epochs does not prove the log's last records. Ask again with the [`LeaderTail`].
+    ReadTail,
+    /// The leader has a batch of another epoch in place of the log's last one. Call [`Partition::copy_anew`], even for a new
+    /// replica: the leader has counted this fetch, and may add the replica to the ISR.
+    CopyBeside,
     /// Call [`Partition::meet_leader`], and fetch again.
     MeetLeader,
     /// Call [`Partition::extend_copy`].
     ExtendCopy,
+}
+
+/// The leader's first batch from the follower's last offset on.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum LeaderTail {
+    /// It has not been requested.
+    Unread,
+    /// The request has failed, and is worth repeating.
+    Failed,
+    /// The leader shows no batch there.
+    Missing,
+    /// The batch has this leader epoch.
+    InEpoch(LeaderEpoch),
 }
 
 impl FetchedRecords {
@@ -97,28 +112,47 @@ impl Partition {
     }
 
     /// Applies rule 2.
-    pub async fn catch_up_step(&self, fetched: &FetchedRecords) -> CatchUpStep {
-        if fetched.from >= fetched.watermark && fetched.from == self.view.end() {
+    pub async fn catch_up_step(&self, fetched: &FetchedRecords, tail: LeaderTail) -> CatchUpStep {
+        let is_caught_up = fetched.from >= fetched.watermark && fetched.from == self.view.end();
+        let ends_mirrored_epoch = self.ends_mirrored_epoch(fetched);
+        if is_caught_up && !ends_mirrored_epoch {
             return CatchUpStep::Append;
         }
         let decide = |writer: &mut Writer| {
+            if ends_mirrored_epoch
+                && writer.log.may_have_gaps()
+                && writer.new_copy.is_none()
+                && let Some(step) = self.compare_mirrored_tail(tail)
+            {
+                return step;
+            }
             let is_first_copy = writer.log.first_copy().is_some() || self.view.start() == self.view.end();
             match writer.met_leader.filter(|met| met.epoch == fetched.epoch) {
+                _ if is_caught_up => CatchUpStep::Append,
                 _ if writer.new_copy.is_some() => CatchUpStep::ExtendCopy,
                 _ if !writer.log.config().compact || planted::active(Bug::UnprovenGap) => CatchUpStep::Append,
                 Some(met) if met.serves_copy => CatchUpStep::Append,
                 None if is_first_copy => CatchUpStep::MeetLeader,
-                Some(_) | None => {
-                    let gap = fetched.gaps().next().map(|gap| gap.start);
-                    if self.has_unproven_tail(fetched) {
-                        CatchUpStep::ProveTail(gap)
-                    } else {
-                        gap.map_or(CatchUpStep::Append, CatchUpStep::ProveGap)
-                    }
-                }
+                Some(_) | None => self.step_over_gaps(fetched, tail),
             }
         };
         self.queue.when_free(self, decide).await
+    }
+
+    /// Returns what a compacted log must prove before it takes `fetched`.
+    ///
+    /// The leader's next epoch may seem to begin at the end of an uncommitted tail, and have begun earlier, in a gap. So the
+    /// leader must have the log's last batch, or know exactly where that batch's epoch ends. A leader that has copied compacted
+    /// records does not know, and its purged end covers them.
+    fn step_over_gaps(&self, fetched: &FetchedRecords, tail: LeaderTail) -> CatchUpStep {
+        let leader_has_tail = self.view.latest_epoch().is_some_and(|last| tail == LeaderTail::InEpoch(last));
+        if leader_has_tail || !self.has_unproven_tail(fetched) {
+            fetched.gaps().next().map_or(CatchUpStep::Append, |gap| CatchUpStep::ProveGap(gap.start))
+        } else if tail == LeaderTail::Unread {
+            CatchUpStep::ReadTail
+        } else {
+            CatchUpStep::ProveGap(self.watermark())
+        }
     }
 
     /// Returns whether only the leader's table of epochs vouches for the records above this log's high watermark. A response
@@ -131,17 +165,28 @@ impl Partition {
                 .is_none_or(|first| Some(first.leader_epoch()) > self.view.latest_epoch())
     }
 
-    /// Returns whether this follower's last records may be ones that a mirror's leader has removed, although they were committed.
+    /// Returns whether the log's last batch is a mirrored one, and `fetched` begins a later epoch.
+    fn ends_mirrored_epoch(&self, fetched: &FetchedRecords) -> bool {
+        self.view.latest_epoch().is_some_and(|last| {
+            // Leader epochs stay this far above the source's, also for a replica that returns after the mirror has stopped.
+            fetched.epoch.0 - last.0 >= EPOCH_JUMP / 2
+                && self.view.start() < self.view.end()
+                && StoredHeader::read(&fetched.batches).is_ok_and(|next| last < next.leader_epoch())
+        })
+    }
+
+    /// Returns a step if the log's last records may be ones that a mirror's leader has removed, although they were committed.
     ///
     /// That leader sees an epoch of its source begin at the first batch that compaction has left. Its table then counts the gap
-    /// before that batch, with the removed records, to the epoch before. So only the last batch itself can prove them.
-    pub async fn may_have_removed_tail(&self, fetched: &FetchedRecords) -> bool {
-        let Ok(next) = StoredHeader::read(&fetched.batches).map(|first| first.leader_epoch()) else { return false };
-        // Leader epochs stay this far above the source's, also for a replica that returns after the mirror has stopped.
-        let is_mirrored = |last: LeaderEpoch| fetched.epoch.0 - last.0 >= EPOCH_JUMP / 2;
-        self.view.latest_epoch().is_some_and(|last| last < next && is_mirrored(last))
-            && self.view.start() < self.view.end()
-            && self.queue.when_free(self, |writer| writer.log.may_have_gaps() && writer.new_copy.is_none()).await
+    /// before that batch, with the removed records, to the epoch before. So only the last batch itself can prove them. If the
+    /// leader shows another, a recovery has removed it, or compaction has and the follower lacks committed records. In neither
+    /// case does the partition rely on it.
+    fn compare_mirrored_tail(&self, tail: LeaderTail) -> Option<CatchUpStep> {
+        match tail {
+            LeaderTail::Unread | LeaderTail::Failed => Some(CatchUpStep::ReadTail),
+            LeaderTail::InEpoch(epoch) if Some(epoch) != self.view.latest_epoch() => Some(CatchUpStep::CopyBeside),
+            LeaderTail::InEpoch(_) | LeaderTail::Missing => None,
+        }
     }
 
     /// Begins or continues a first copy under the leader that has sent `fetched`, and has purged and cleaned up to these offsets.
