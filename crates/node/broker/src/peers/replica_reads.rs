@@ -6,6 +6,7 @@ use bytes::Bytes;
 use ottla_client::Connection;
 use ottla_host::Monotonic;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use ottla_replica::ReadLimit;
 use ottla_replica::fetch::PartitionId;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, Offset};
@@ -19,14 +20,6 @@ pub(crate) const CLEANED_END: i64 = -1_000_003;
 pub(crate) const LOG_BYTES: i64 = -1_000_004;
 /// The rack with which a replica read also gets the batches above the high watermark. Apache Kafka knows no such rack, and ignores it.
 pub(crate) const UP_TO_LOG_END: &str = "_ottla_log_end";
-
-/// How far a replica read can reach.
-#[derive(Clone, Copy)]
-pub(crate) enum ReadLimit {
-    HighWatermark,
-    /// A broker that does not know [`UP_TO_LOG_END`] stops at the high watermark.
-    LogEnd,
-}
 
 /// A part of a replica's log.
 #[derive(Clone, Copy)]
@@ -46,20 +39,16 @@ impl ReplicaRead {
         deadline: Monotonic,
     ) -> Result<Bytes, ErrorCode> {
         let connection = brokers.connection_until(broker, deadline).await.ok_or(ErrorCode::NETWORK_EXCEPTION)?;
-        self.fetch_over(&connection, ReadLimit::HighWatermark, deadline).await
+        self.fetch_over(&connection, ReadLimit::Watermark, deadline).await
     }
 
-    /// Returns batches up to `limit`, which are not verified.
+    /// Returns batches up to `limit`, which are not verified. A broker that lacks [`UP_TO_LOG_END`] stops at the high watermark.
     pub(crate) async fn fetch_over(
         self,
         connection: &Connection,
         limit: ReadLimit,
         deadline: Monotonic,
     ) -> Result<Bytes, ErrorCode> {
-        let rack = match limit {
-            ReadLimit::HighWatermark => "",
-            ReadLimit::LogEnd => UP_TO_LOG_END,
-        };
         let partition = FetchPartition {
             partition: self.partition.index.0,
             fetch_offset: self.from.0,
@@ -70,7 +59,8 @@ impl ReplicaRead {
         let request = FetchRequest {
             replica_id: DEBUGGING_REPLICA,
             min_bytes: 1,
-            rack_id: rack.into(),
+            isolation_level: i8::from(limit == ReadLimit::Stable),
+            rack_id: if limit == ReadLimit::End { UP_TO_LOG_END } else { "" }.into(),
             topics: vec![topic],
             ..FetchRequest::default()
         };

@@ -2,7 +2,7 @@
 
 use super::Around;
 use super::request::{self, EARLIEST, LATEST};
-use crate::peers::replica_reads::{CLEANED_END, LOG_BYTES, PURGED_END, ReadLimit, ReplicaRead};
+use crate::peers::replica_reads::{CLEANED_END, LOG_BYTES, PURGED_END, ReplicaRead};
 use bytes::Bytes;
 use ottla_client::Connection;
 use ottla_log::Refusal;
@@ -10,7 +10,7 @@ use ottla_log::epochs::EpochEnd;
 use ottla_log::log::FollowError;
 use ottla_replica::fetch::{Effect, Event, PartitionId, Position};
 use ottla_replica::{
-    CatchUpStep, CopyError, CopyPlan, FetchedRecords, LeaderTail, PartingPoint, Partition, Unavailable,
+    CatchUpStep, CopyError, CopyPlan, FetchedRecords, LeaderTail, PartingPoint, Partition, ReadLimit, Unavailable,
 };
 use ottla_wire::ErrorCode;
 use ottla_wire::batch::StoredHeader;
@@ -159,8 +159,8 @@ async fn next_step(
     if step != CatchUpStep::ReadTail {
         return step;
     }
-    // The leader's high watermark is low after a recovery.
-    let read = read_leader_batch(around, connection, partition, fetched.from.plus(-1), ReadLimit::LogEnd);
+    // The read goes up to the leader's end, because its high watermark is low after a recovery.
+    let read = read_leader_batch(around, connection, partition, fetched.from.plus(-1), ReadLimit::End);
     let tail = match Box::pin(read).await {
         Ok(Some((_, epoch))) => LeaderTail::InEpoch(epoch),
         Ok(None) => LeaderTail::Missing,
@@ -216,7 +216,7 @@ async fn truncate_for(
     let mut proven_from = leader.end;
     if leader.end <= partition.view().start() && partition.when_free(|log| log.may_have_gaps()).await {
         let connection = connection.ok_or(CopyError::Changed)?;
-        let first = read_leader_batch(around, connection, partition, leader.end, ReadLimit::HighWatermark).await?;
+        let first = read_leader_batch(around, connection, partition, leader.end, ReadLimit::Watermark).await?;
         proven_from = first.map_or(leader.end, |(offset, _)| offset.max(leader.end));
     }
     partition.truncate_for(epoch, leader, proven_from).await

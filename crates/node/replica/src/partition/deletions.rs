@@ -57,9 +57,9 @@ pub enum CatchUpStep {
 pub enum LeaderTail {
     /// It has not been requested.
     Unread,
-    /// The request has failed, and is worth repeating.
+    /// The request has failed with a retriable error. A mirrored tail has no other proof, so only its read is repeated.
     Failed,
-    /// The leader shows no batch there.
+    /// The leader shows no batch there, or refuses the request for good.
     Missing,
     /// The batch has this leader epoch.
     InEpoch(LeaderEpoch),
@@ -111,7 +111,7 @@ impl Partition {
         }
     }
 
-    /// Applies rule 2.
+    /// Compares a mirrored tail with the leader's, and applies rule 2.
     pub async fn catch_up_step(&self, fetched: &FetchedRecords, tail: LeaderTail) -> CatchUpStep {
         let is_caught_up = fetched.from >= fetched.watermark && fetched.from == self.view.end();
         let ends_mirrored_epoch = self.ends_mirrored_epoch(fetched);

@@ -4,9 +4,10 @@ use super::following::{Asked, OTHER, answer, assignment, fetch_all, replica};
 use super::{ME, submit};
 use crate::fetch::{Found, Position};
 use crate::state::{Assignment, Intake};
-use crate::{FetchedRecords, Partition, TransactionEnd};
+use crate::{CatchUpStep, FetchedRecords, LeaderTail, Partition, TransactionEnd};
 use ottla_host::planted::{self, Bug};
 use ottla_host::reserves::PRODUCER_STATE_BYTES;
+use ottla_log::LogConfig;
 use ottla_log::epochs::EpochEnd;
 use ottla_sim::Sim;
 use ottla_wire::batch::{BatchBuilder, NewRecord, Producer};
@@ -76,6 +77,30 @@ fn what_a_follower_held_before_a_truncation_does_not_commit_new_records() {
             assert_eq!((pair.leader.view().end(), pair.leader.watermark()), (Offset(3), Offset(1)));
         });
     }
+}
+
+#[test]
+fn follower_of_a_compacted_mirror_copies_anew_only_if_the_leader_shows_another_batch() {
+    play(false, async |pair| {
+        assert!(pair.copy().await);
+        fetch_all(&pair.leader, &pair.follower).await;
+        pair.source.assign(&assignment(ME, 2, &[ME])).await;
+        submit(&pair.source, 1).await;
+        assert!(pair.copy().await);
+        let next_epoch = answer(&pair.leader, pair.follower.view().end());
+        assert_eq!(pair.follower.catch_up_step(&next_epoch, LeaderTail::Unread).await, CatchUpStep::Append);
+
+        pair.follower.set_config(&Arc::new(LogConfig { compact: true, ..LogConfig::default() })).await;
+        for (tail, step) in [
+            (LeaderTail::Unread, CatchUpStep::ReadTail),
+            (LeaderTail::Failed, CatchUpStep::ReadTail),
+            (LeaderTail::Missing, CatchUpStep::Append),
+            (LeaderTail::InEpoch(LeaderEpoch(1)), CatchUpStep::Append),
+            (LeaderTail::InEpoch(LeaderEpoch(2)), CatchUpStep::CopyBeside),
+        ] {
+            assert_eq!(pair.follower.catch_up_step(&next_epoch, tail).await, step, "{tail:?}");
+        }
+    });
 }
 
 #[test]
