@@ -17,7 +17,7 @@ mod session;
 #[cfg(test)]
 mod tests;
 
-pub use divergence::{common_end, leader_finds, mirror_finds};
+pub use divergence::{common_end, kept_epoch_end, leader_finds, mirror_finds};
 pub use session::SessionError;
 
 use ottla_host::Monotonic;

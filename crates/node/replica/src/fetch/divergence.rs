@@ -4,7 +4,7 @@ use super::{Found, Position};
 use ottla_host::planted::{self, Bug};
 use ottla_log::epochs::{EpochEnd, Epochs};
 use ottla_wire::ErrorCode;
-use ottla_wire::ids::Offset;
+use ottla_wire::ids::{LeaderEpoch, Offset};
 
 /// Where the own log, which ends at `end`, parts from the leader's at the latest: the end of the epoch that the leader has
 /// named, in the log where it ends first. If the own log lacks that epoch, the end of the one before it; the next fetch then
@@ -17,6 +17,17 @@ pub fn common_end(epochs: &Epochs, end: Offset, leader: EpochEnd) -> Offset {
         Some(own) => own.end.min(leader.end).min(end),
         None => leader.end.min(end),
     }
+}
+
+/// Returns where `epoch` ends among the records that a power loss leaves: those before `kept`, in a log that ends at `end`.
+#[must_use]
+pub fn kept_epoch_end(epochs: &Epochs, (kept, end): (Offset, Offset), epoch: LeaderEpoch) -> Option<EpochEnd> {
+    if kept >= end {
+        return epochs.end_of(epoch, end);
+    }
+    let mut kept_epochs = epochs.clone();
+    kept_epochs.truncate_end(kept);
+    kept_epochs.end_of(epoch, kept)
 }
 
 /// What a leader, whose log goes from `start` to `end`, finds for a follower that stands at `at`. Only a fetch that finds

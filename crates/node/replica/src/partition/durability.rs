@@ -2,9 +2,10 @@
 
 use super::watch::ChangeSignal;
 use super::{Partition, Unavailable};
-use crate::fetch::Position;
+use crate::fetch::{Position, kept_epoch_end};
 use ottla_log::Log;
-use ottla_wire::ids::Offset;
+use ottla_log::epochs::EpochEnd;
+use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
@@ -15,6 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 /// - With durable acks, a leader counts only its journalled end towards the high watermark.
 /// - A producer gets its response only after the sync that `flush.messages` demands.
 /// - A follower fetches from an offset only after both waits for the records before it.
+/// - With durable acks, a replica competes in an unclean election only with its journalled records.
 /// - A truncation lowers `flushed` and `counted` while the writer is locked. So the records that are written at the same
 ///   offsets afterwards are not taken for durable.
 pub(super) struct Durability {
@@ -111,6 +113,17 @@ impl Partition {
         self.checkpoint_start(position.start).await;
         self.is_readable()?;
         Ok(position)
+    }
+
+    /// Returns where `epoch` ends, as a replica that does not lead tells the controller before an unclean election.
+    ///
+    /// With durable acks, only journalled records count. Otherwise this log could win over one that has the committed
+    /// records on its device, and then lose them in a power loss.
+    #[must_use]
+    pub fn surveyed_epoch_end(&self, epoch: LeaderEpoch) -> Option<EpochEnd> {
+        let end = self.view.end();
+        let kept = if self.context.durable { self.view.journalled_end() } else { end };
+        kept_epoch_end(&self.view.epochs(), (kept, end), epoch)
     }
 }
 

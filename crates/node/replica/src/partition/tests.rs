@@ -11,6 +11,7 @@ use crate::partition::BrokerContext;
 use crate::state::Assignment;
 use bytes::Bytes;
 use ottla_host::Host;
+use ottla_log::epochs::EpochEnd;
 use ottla_log::{Append, Guard, Log, LogConfig, LogDir, Origin, PartitionName, Refusal};
 use ottla_sim::Sim;
 use ottla_wire::Uuid;
@@ -118,6 +119,26 @@ fn a_journal_that_fails_refuses_those_who_wait_for_it() {
         }
         assert!(refused > 0, "what waited was answered although the device has failed");
         assert!(partition.leads().is_err());
+    });
+}
+
+#[test]
+fn survey_learns_only_of_the_records_and_epochs_that_are_journalled() {
+    Sim::run(7, async |sim: Sim| {
+        let node = sim.node("broker");
+        let partition = leader(&node.host()).await;
+        submit(&partition, 2).await;
+        partition.promised().await.expect("a disk that works");
+        node.disk().stall_lane("journal", Duration::from_secs(1));
+        submit(&partition, 1).await;
+        partition.assign(&term(1, ME)).await;
+        submit(&partition, 1).await;
+        partition.assign(&Assignment { leader: None, ..term(2, ME) }).await;
+        let ends = || [0, 1].map(|epoch| partition.surveyed_epoch_end(LeaderEpoch(epoch)));
+        let end = |epoch, end| Some(EpochEnd { epoch: LeaderEpoch(epoch), end: Offset(end) });
+        assert_eq!((partition.view().end(), ends()), (Offset(4), [end(0, 2), None]));
+        partition.promised().await.expect("a disk that works");
+        assert_eq!(ends(), [end(0, 3), end(1, 4)]);
     });
 }
 

@@ -3,7 +3,7 @@
 use super::log::{Entry, Log};
 use ottla_host::Monotonic;
 use ottla_metadata::survey::LogEnd;
-use ottla_replica::fetch::{Effect, Fetcher, Found, Request, Want, leader_finds};
+use ottla_replica::fetch::{Effect, Fetcher, Found, Request, Want, kept_epoch_end, leader_finds};
 use ottla_replica::state::{Eligible, Moment, Replica};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
@@ -110,13 +110,18 @@ impl Broker {
         self.replica.as_ref()?.leader().map(|leader| leader.epoch())
     }
 
-    /// Responds to a question of a survey.
-    pub(super) fn end_of(&self, current: LeaderEpoch, epoch: LeaderEpoch) -> Result<Option<LogEnd>, ErrorCode> {
+    /// Responds to a question of a survey, as `Partition::surveyed_epoch_end` does.
+    pub(super) fn end_of(
+        &self,
+        kept: Offset,
+        current: LeaderEpoch,
+        epoch: LeaderEpoch,
+    ) -> Result<Option<LogEnd>, ErrorCode> {
         self.replica
             .as_ref()
             .filter(|replica| replica.leader_epoch() == current)
             .ok_or(ErrorCode::UNKNOWN_LEADER_EPOCH)?;
-        let found = self.log.epochs().end_of(epoch, self.log.end());
+        let found = kept_epoch_end(self.log.epochs(), (kept, self.log.end()), epoch);
         Ok(found.map(|found| LogEnd { epoch: found.epoch, end: found.end }))
     }
 

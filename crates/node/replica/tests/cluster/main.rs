@@ -63,6 +63,12 @@ fn what_is_acknowledged_is_on_every_later_leader_and_all_come_together_again() {
 }
 
 #[test]
+fn longest_log_does_not_win_an_election_with_records_that_its_journal_lacks() {
+    let (_, met) = run(2_759_926_199_471);
+    assert!(met.contains_key("survey"));
+}
+
+#[test]
 fn planted_bugs_of_replication_are_caught() {
     let bugs = [
         Bug::UncountedMember,

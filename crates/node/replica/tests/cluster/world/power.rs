@@ -51,8 +51,8 @@ impl World {
 
     /// The controller sends a broker the questions that it has for an unclean election.
     pub(super) fn survey(&mut self, id: BrokerId) {
-        let broker = &self.brokers[&id];
-        if self.quorum.survey(id, broker.log.start(), |current, epoch| broker.end_of(current, epoch)) {
+        let (broker, kept) = (&self.brokers[&id], self.ends(id).counted);
+        if self.quorum.survey(id, broker.log.start(), |current, epoch| broker.end_of(kept, current, epoch)) {
             self.meet("survey");
             self.check_isr();
         }

@@ -177,7 +177,10 @@ impl Look {
             // The controller surveys the logs for an election. It must learn whether this one has lost committed records, and
             // where it starts, also if it is empty and the response is an error.
             let watermark = partition.lost_watermark().map_or(self.told.watermark, |lost| lost.0);
-            let found = divergence(partition, spec);
+            let found = match partition.leads() {
+                Ok(()) => divergence(partition, spec),
+                Err(_) => surveyed_end(partition, LeaderEpoch(spec.last_fetched_epoch)).map(Some),
+            };
             let look = found.map_or_else(Look::failed, |diverging| Look { diverging, ..Look::failed(ErrorCode::NONE) });
             *self = Look { told: Told { watermark, ..self.told }, ..look };
             return Ok(false);
@@ -228,6 +231,12 @@ fn divergence(partition: &Partition, spec: &Spec) -> Result<Option<EpochEndOffse
         Found::Diverging(end) => Ok(Some(EpochEndOffset { epoch: end.epoch.0, end_offset: end.end.0 })),
         Found::Error(code) => Err(code),
     }
+}
+
+/// Returns where `epoch` ends in a replica that does not lead.
+fn surveyed_end(partition: &Partition, epoch: LeaderEpoch) -> Result<EpochEndOffset, ErrorCode> {
+    let end = partition.surveyed_epoch_end(epoch).ok_or(ErrorCode::OFFSET_OUT_OF_RANGE)?;
+    Ok(EpochEndOffset { epoch: end.epoch.0, end_offset: end.end.0 })
 }
 
 /// Compares the end of the reader's log with ours.
