@@ -2,6 +2,7 @@
 //!
 //! A question is a Fetch from beyond the end of the log. Every replica responds with the end of the request's last fetched
 //! epoch (KIP-595), or with OFFSET_OUT_OF_RANGE if it has only older epochs. No records are sent.
+//! With durable acks, a replica that does not lead counts only its journalled records.
 
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
 use ottla_metadata::survey::{LogEnd, Question};

@@ -115,6 +115,13 @@ impl Partition {
         Ok(position)
     }
 
+    /// Waits until the journal has the records so far, if the log has one and stays readable.
+    pub async fn await_journal(&self) {
+        if self.context.durable {
+            _ = until_journalled(self, self.view.end()).await;
+        }
+    }
+
     /// Returns where `epoch` ends, as a replica that does not lead tells the controller before an unclean election.
     ///
     /// With durable acks, only journalled records count. Otherwise this log could win over one that has the committed

@@ -5,6 +5,7 @@
 mod local;
 mod look;
 mod nearest;
+mod probes;
 mod remote;
 mod response;
 mod return_trip;
@@ -166,6 +167,9 @@ async fn take(
         }
     }
     withheld::find(cx, call, rack, &mut looked).await;
+    if looked.iter().any(|one| one.item.wanted.spec.is_probe()) {
+        Box::pin(probes::await_journals(cx, &looked)).await;
+    }
     looked
 }
 

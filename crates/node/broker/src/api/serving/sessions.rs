@@ -60,6 +60,11 @@ impl Spec {
             last_fetched_epoch: partition.last_fetched_epoch,
         }
     }
+
+    /// Returns whether the client only asks where an epoch ends. The highest offset with an epoch is no position.
+    pub(crate) fn is_probe(&self) -> bool {
+        self.offset == i64::MAX && self.last_fetched_epoch >= 0
+    }
 }
 
 /// A partition to read, and the topic as the client names it.

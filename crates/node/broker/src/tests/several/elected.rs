@@ -5,6 +5,7 @@ use super::separate::Cluster;
 use super::{DIR, SECOND};
 use ottla_host::disk::Open;
 use ottla_messages::elect_leaders::ElectLeadersRequest;
+use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use ottla_messages::init_producer_id::InitProducerIdRequest;
 use ottla_messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 use ottla_metadata::ConfigResource;
@@ -104,6 +105,31 @@ pub(super) async fn elect_unclean(cluster: &Cluster) {
     let topics = reply.body().expect("a whole response").replica_election_results;
     assert_eq!(topics.iter().flat_map(|topic| &topic.partition_result).next().map(|it| it.error_code), Some(0));
     cluster.sim.sleep(SECOND).await;
+}
+
+/// Asks a broker where epoch 0 of `t-0` ends, as a survey does.
+async fn probed_end(cluster: &Cluster, id: usize) -> i64 {
+    let partitions = vec![FetchPartition { fetch_offset: i64::MAX, last_fetched_epoch: 0, ..Default::default() }];
+    let topics = vec![FetchTopic { topic: "t".into(), partitions, ..Default::default() }];
+    let reply = cluster.call(id, 12, &FetchRequest { replica_id: -2, topics, ..Default::default() }).await;
+    reply.body().expect("a whole response").responses[0].partitions[0].diverging_epoch.end_offset
+}
+
+#[test]
+fn follower_reports_its_journalled_end_after_a_short_wait_for_the_journal() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim, vec![("ottla.durable.acks", "true")]).await;
+        cluster.create("t", &[&[1, 2, 3]]).await;
+        write(&cluster, RECORDS).await;
+        cluster.broker(2).disk().stall_lane("journal", 2 * SECOND);
+        let probes = async {
+            cluster.sim.sleep(SECOND * 17 / 10).await;
+            // The first wait ends before the stall, and the second after it.
+            [probed_end(&cluster, 2).await, probed_end(&cluster, 2).await]
+        };
+        let ((), ends) = tokio::join!(write(&cluster, 1), probes);
+        assert_eq!(ends, [10, 11]);
+    });
 }
 
 #[test]

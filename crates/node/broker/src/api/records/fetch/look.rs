@@ -7,6 +7,7 @@ use crate::partitions::TopicReplicas;
 use crate::partitions::reads::LocalRecords;
 use bytes::Bytes;
 use ottla_host::Monotonic;
+use ottla_log::epochs::EpochEnd;
 use ottla_messages::fetch::{AbortedTransaction, EpochEndOffset};
 use ottla_replica::NotFollower;
 use ottla_replica::fetch::{Found, Position};
@@ -73,14 +74,12 @@ impl Looked {
         }
     }
 
-    /// Returns whether the result says that the reader has records which this log lacks. The highest offset with an epoch
-    /// is no position: tools ask a replica that way where the epoch ends.
+    /// Returns whether the result says that the reader has records which this log lacks.
     pub(super) fn is_ahead(&self) -> bool {
         let spec = &self.item.wanted.spec;
-        let is_probe = spec.offset == i64::MAX && spec.last_fetched_epoch >= 0;
         let is_retained = |place: &Place| Offset(spec.offset) >= place.partition.view().start();
         let is_refused = self.look.code == ErrorCode::OFFSET_OUT_OF_RANGE || self.look.diverging.is_some();
-        is_refused && !is_probe && self.place.as_ref().is_ok_and(is_retained)
+        is_refused && !spec.is_probe() && self.place.as_ref().is_ok_and(is_retained)
     }
 
     /// Returns the bytes that count towards `fetch.min.bytes`. They are capped at the partition's limit, because no
@@ -173,7 +172,7 @@ impl Look {
             self.preferred = Some(replica);
             return Ok(false);
         }
-        if spec.offset == i64::MAX && spec.last_fetched_epoch >= 0 {
+        if spec.is_probe() {
             // The controller surveys the logs for an election. It must learn whether this one has lost committed records, and
             // where it starts, also if it is empty and the response is an error.
             let watermark = partition.lost_watermark().map_or(self.told.watermark, |lost| lost.0);
@@ -228,15 +227,18 @@ fn divergence(partition: &Partition, spec: &Spec) -> Result<Option<EpochEndOffse
     }
     match compare(partition, spec) {
         Found::Records => Ok(None),
-        Found::Diverging(end) => Ok(Some(EpochEndOffset { epoch: end.epoch.0, end_offset: end.end.0 })),
+        Found::Diverging(end) => Ok(Some(end_offset(end))),
         Found::Error(code) => Err(code),
     }
 }
 
 /// Returns where `epoch` ends in a replica that does not lead.
 fn surveyed_end(partition: &Partition, epoch: LeaderEpoch) -> Result<EpochEndOffset, ErrorCode> {
-    let end = partition.surveyed_epoch_end(epoch).ok_or(ErrorCode::OFFSET_OUT_OF_RANGE)?;
-    Ok(EpochEndOffset { epoch: end.epoch.0, end_offset: end.end.0 })
+    partition.surveyed_epoch_end(epoch).map(end_offset).ok_or(ErrorCode::OFFSET_OUT_OF_RANGE)
+}
+
+fn end_offset(end: EpochEnd) -> EpochEndOffset {
+    EpochEndOffset { epoch: end.epoch.0, end_offset: end.end.0 }
 }
 
 /// Compares the end of the reader's log with ours.
