@@ -128,7 +128,7 @@ fn survey_learns_only_of_the_records_and_epochs_that_are_journalled() {
         let node = sim.node("broker");
         let partition = leader(&node.host()).await;
         submit(&partition, 2).await;
-        partition.promised().await.expect("a disk that works");
+        sim.sleep(Duration::from_millis(50)).await;
         node.disk().stall_lane("journal", Duration::from_secs(1));
         submit(&partition, 1).await;
         partition.assign(&term(1, ME)).await;
@@ -137,7 +137,7 @@ fn survey_learns_only_of_the_records_and_epochs_that_are_journalled() {
         let ends = || [0, 1].map(|epoch| partition.surveyed_epoch_end(LeaderEpoch(epoch)));
         let end = |epoch, end| Some(EpochEnd { epoch: LeaderEpoch(epoch), end: Offset(end) });
         assert_eq!((partition.view().end(), ends()), (Offset(4), [end(0, 2), None]));
-        partition.promised().await.expect("a disk that works");
+        partition.await_journal().await;
         assert_eq!(ends(), [end(0, 3), end(1, 4)]);
     });
 }
