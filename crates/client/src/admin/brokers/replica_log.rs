@@ -35,6 +35,7 @@ pub struct ReplicaLogDescription {
     pub end: i64,
     /// Its leader epochs, the newest first and at most 64. Only the newest can be without records, if this replica has led in
     /// it. They are an error without the right to read the topic, and before Kafka 2.7.
+    /// With durable acknowledgements, those of a follower cover only its journalled records, and can end below `end`.
     pub epochs: Result<Vec<EpochSpan>, RequestError>,
 }
 
