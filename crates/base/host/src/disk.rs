@@ -7,6 +7,9 @@ use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+/// Takes the error of each sync that fails, on the thread that has met it.
+pub type SyncFailureHook = Arc<dyn Fn(&io::Error) + Send + Sync>;
+
 /// How a file is opened.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Open {
@@ -169,8 +172,11 @@ pub trait Disk: Send + Sync {
     /// pages that an earlier one had not written are gone. Empty if nothing tells mounts apart.
     fn mount_id(&self, dir: &Path) -> String;
 
-    /// Puts several files on the device at once, in parallel, off the callers' threads. One result a file, in order.
-    fn sync_all(&self, files: Vec<Arc<dyn File>>) -> BoxFuture<'static, Vec<io::Result<()>>>;
+    /// Puts several files on the device at once, in parallel, off the callers' threads. The future ends when all are done.
+    ///
+    /// Linux reports a failed sync only once. So `on_failure` gets it at once: the other syncs may take minutes on a failing
+    /// device, and the caller may stop waiting.
+    fn sync_all(&self, files: Vec<Arc<dyn File>>, on_failure: SyncFailureHook) -> BoxFuture<'static, ()>;
 
     /// The whole of a file of at most `limit` bytes; None if it does not exist, `InvalidData` if it is longer.
     fn read(&self, path: &Path, limit: u64) -> io::Result<Option<Vec<u8>>> {

@@ -1,7 +1,7 @@
 //! A disk one of whose directories stops answering for a while, around any other disk.
 
 use ottla_host::BoxFuture;
-use ottla_host::disk::{DirLock, Disk, Entry, File, Open, Space, Stat};
+use ottla_host::disk::{DirLock, Disk, Entry, File, Open, Space, Stat, SyncFailureHook};
 use parking_lot::{Condvar, Mutex};
 use std::fmt;
 use std::io::{self, IoSlice};
@@ -131,8 +131,8 @@ impl Disk for StallingDisk {
         self.inner.mount_id(dir)
     }
 
-    fn sync_all(&self, files: Vec<Arc<dyn File>>) -> BoxFuture<'static, Vec<io::Result<()>>> {
-        self.inner.sync_all(files)
+    fn sync_all(&self, files: Vec<Arc<dyn File>>, on_failure: SyncFailureHook) -> BoxFuture<'static, ()> {
+        self.inner.sync_all(files, on_failure)
     }
 }
 

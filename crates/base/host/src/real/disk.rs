@@ -5,7 +5,7 @@ use super::lock::lock_dir;
 use super::platform;
 use super::sync_pool::SyncPools;
 use crate::cold;
-use crate::disk::{DirLock, Disk, Entry, File, Open, Space, Stat};
+use crate::disk::{DirLock, Disk, Entry, File, Open, Space, Stat, SyncFailureHook};
 use crate::tasks::BoxFuture;
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -111,8 +111,8 @@ impl Disk for RealDisk {
         platform::mount_id(dir).unwrap_or_default()
     }
 
-    fn sync_all(&self, files: Vec<Arc<dyn File>>) -> BoxFuture<'static, Vec<io::Result<()>>> {
-        self.pools.sync_all(files)
+    fn sync_all(&self, files: Vec<Arc<dyn File>>, on_failure: SyncFailureHook) -> BoxFuture<'static, ()> {
+        self.pools.sync_all(files, on_failure)
     }
 }
 

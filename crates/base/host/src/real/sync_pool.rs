@@ -1,10 +1,11 @@
 //! Threads that sync files in parallel, a few for each device, so that a stalled device delays only its own.
 
-use crate::disk::File;
+use crate::disk::{File, SyncFailureHook};
 use crate::tasks::BoxFuture;
 use parking_lot::Mutex;
 use rustix::fs::Dev;
 use std::collections::BTreeMap;
+use std::fmt;
 use std::io;
 use std::sync::Arc;
 use std::thread;
@@ -13,7 +14,17 @@ use tokio::sync::oneshot;
 /// Syncs under way on one device at most: the gain of more is small, as the device merges them.
 const THREADS_MAX: usize = 8;
 
-type Job = (Arc<dyn File>, oneshot::Sender<io::Result<()>>);
+struct Job {
+    file: Arc<dyn File>,
+    on_failure: SyncFailureHook,
+    done: oneshot::Sender<()>,
+}
+
+impl fmt::Debug for Job {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.file.fmt(out)
+    }
+}
 
 /// The pools by device number. Lock order: a leaf, nothing else is taken under it.
 #[derive(Debug, Default)]
@@ -42,23 +53,21 @@ struct Queue {
 }
 
 impl SyncPools {
-    pub(super) fn sync_all(&self, files: Vec<Arc<dyn File>>) -> BoxFuture<'static, Vec<io::Result<()>>> {
-        let answers: Vec<_> = files.into_iter().map(|file| self.queue(file)).collect();
+    pub(super) fn sync_all(&self, files: Vec<Arc<dyn File>>, on_failure: SyncFailureHook) -> BoxFuture<'static, ()> {
+        let answers: Vec<_> = files.into_iter().map(|file| self.queue(file, on_failure.clone())).collect();
         Box::pin(async move {
-            let mut results = Vec::with_capacity(answers.len());
             for answer in answers {
-                results.push(answer.await.unwrap_or_else(|_| Err(io::Error::other("the sync thread has ended"))));
+                answer.await.unwrap_or_else(|_| on_failure(&io::Error::other("the sync thread has ended")));
             }
-            results
         })
     }
 
-    fn queue(&self, file: Arc<dyn File>) -> oneshot::Receiver<io::Result<()>> {
-        let (answer, answered) = oneshot::channel();
+    fn queue(&self, file: Arc<dyn File>, on_failure: SyncFailureHook) -> oneshot::Receiver<()> {
+        let (done, answered) = oneshot::channel();
         let device = device_of(&*file);
         let mut pools = self.by_device.lock();
         let pool = pools.entry(device).or_insert_with(|| Pool { shared: Arc::default(), threads: 0 });
-        pool.push((file, answer));
+        pool.push(Job { file, on_failure, done });
         answered
     }
 }
@@ -91,9 +100,12 @@ impl Drop for Pool {
 
 impl Shared {
     fn run(&self) {
-        while let Some((file, answer)) = self.next() {
+        while let Some(Job { file, on_failure, done }) = self.next() {
+            file.sync().unwrap_or_else(|error| on_failure(&error));
+            // The hook may own the log directory, whose lock the caller may want to release next.
+            drop(on_failure);
             // Nobody need wait for it.
-            let _ = answer.send(file.sync());
+            let _ = done.send(());
         }
     }
 

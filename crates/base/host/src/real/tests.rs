@@ -151,10 +151,20 @@ fn many_files_are_synced_at_once() {
     let disk = runtime.host().disk;
     let open = |index: usize| disk.open(&dir.path().join(index.to_string()), Open::Create).unwrap();
     let files: Vec<_> = (0..20).map(open).collect();
-    let results = runtime.block_on(disk.sync_all(files));
-    assert_eq!(results.len(), 20);
-    assert!(results.iter().all(Result::is_ok));
+    let (failed, failures) = std::sync::mpsc::channel();
+    runtime.block_on(disk.sync_all(files, Arc::new(move |error| failed.send(error.kind()).unwrap())));
+    assert_eq!(Vec::from_iter(failures), []);
     assert!(disk.space(dir.path()).unwrap().free > 0);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn failed_sync_is_reported_although_nobody_waits_for_it() {
+    let disk = RealDisk::new();
+    let without_sync = disk.open("/dev/null".as_ref(), Open::Write).unwrap();
+    let (failed, failures) = std::sync::mpsc::channel();
+    drop(disk.sync_all(vec![without_sync], Arc::new(move |error| failed.send(error.kind()).unwrap())));
+    assert_eq!(Vec::from_iter(failures), [io::ErrorKind::InvalidInput]);
 }
 
 #[test]

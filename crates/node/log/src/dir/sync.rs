@@ -43,12 +43,13 @@ impl LogDir {
     pub async fn sync(self: &Arc<LogDir>, flushes: &mut [Flush]) -> Result<(), SyncFailed> {
         self.check_online()?;
         let files: Vec<_> = flushes.iter_mut().flat_map(|flush| std::mem::take(&mut flush.files)).collect();
-        for result in self.host().disk.sync_all(files).await {
-            if planted::active(Bug::IgnoredSyncError) {
-                continue;
+        let dir = Arc::clone(self);
+        let on_failure = move |error: &io::Error| {
+            if !planted::active(Bug::IgnoredSyncError) {
+                dir.sync_failed(error);
             }
-            result.map_err(|error| self.sync_failed(&error))?;
-        }
+        };
+        self.host().disk.sync_all(files, Arc::new(on_failure)).await;
         self.check_online()?;
         let mut dirs: Vec<_> = flushes.iter_mut().flat_map(|flush| std::mem::take(&mut flush.dirs)).collect();
         dirs.sort();

@@ -22,7 +22,7 @@ use file::SimFile;
 use names::{Names, Node};
 use ottla_host::BoxFuture;
 use ottla_host::clock::Clock;
-use ottla_host::disk::{DirLock, Disk, Entry, File, Open, Space, Stat};
+use ottla_host::disk::{DirLock, Disk, Entry, File, Open, Space, Stat, SyncFailureHook};
 use parking_lot::Mutex;
 pub(crate) use slow::Stalls;
 use std::io;
@@ -357,7 +357,7 @@ impl Disk for SimDisk {
         format!("mount-{}", self.world.lock().mount)
     }
 
-    fn sync_all(&self, files: Vec<Arc<dyn File>>) -> BoxFuture<'static, Vec<io::Result<()>>> {
+    fn sync_all(&self, files: Vec<Arc<dyn File>>, on_failure: SyncFailureHook) -> BoxFuture<'static, ()> {
         let under_way: Vec<UnderWay> = files.into_iter().map(|file| self.begin_sync(file)).collect();
         let paths = under_way.iter().filter_map(UnderWay::path);
         let sleep = self.sleep.as_ref().map(|sleep| sleep(self.world.lock().sync_time(paths)));
@@ -365,7 +365,7 @@ impl Disk for SimDisk {
             if let Some(sleep) = sleep {
                 sleep.await;
             }
-            under_way.into_iter().map(UnderWay::end).collect()
+            under_way.into_iter().filter_map(|sync| sync.end().err()).for_each(|error| on_failure(&error));
         })
     }
 }

@@ -52,16 +52,16 @@ fn what_is_written_while_a_sync_runs_takes_nothing_from_it() {
     for seed in 0..64 {
         let (disk, file) = disk_with_file(seed);
         write_all_at(&*file, &[1; 100], 0).unwrap();
-        let sync = disk.sync_all(vec![Arc::clone(&file)]);
+        let sync = disk.sync_all(vec![Arc::clone(&file)], Arc::new(|error| panic!("{error}")));
         write_all_at(&*file, &[2; 100], 100).unwrap();
-        assert!(block_on(sync)[0].is_ok());
+        block_on(sync);
         assert_eq!(after_power_loss(&disk)[..100], [1; 100]);
     }
     let later_write_survives = |seed| {
         let (disk, file) = disk_with_file(seed);
-        let sync = disk.sync_all(vec![Arc::clone(&file)]);
+        let sync = disk.sync_all(vec![Arc::clone(&file)], Arc::new(|error| panic!("{error}")));
         write_all_at(&*file, &[2; 100], 0).unwrap();
-        assert!(block_on(sync)[0].is_ok());
+        block_on(sync);
         after_power_loss(&disk) == [2; 100]
     };
     assert!(varies(later_write_survives));

@@ -44,12 +44,13 @@ fn work_on_the_thread_of_a_stalled_directory_holds_up_no_worker() {
         Box::pin(async move {
             let end = story.clock.monotonic() + STALL;
             append_until(&story, &*fast, end).await;
-            let synced = story.disk.sync_all(vec![fast]).await;
-            done.send(synced).unwrap();
+            let failed = done.clone();
+            story.disk.sync_all(vec![fast], Arc::new(move |error| failed.send(Err(error.kind())).unwrap())).await;
+            _ = done.send(Ok(()));
         }),
     );
     let synced = answer.recv_timeout(PATIENCE);
     gate.resume();
     runtime.block_on(flushed);
-    assert!(synced.expect("the other disk works during the stall")[0].is_ok());
+    assert_eq!(synced.expect("the other disk works during the stall"), Ok(()));
 }

@@ -3,7 +3,7 @@
 use super::claim::{Claim, METADATA_TOPIC};
 use super::spares::Spares;
 use crate::dir::boot::{self, BOOT};
-use ottla_host::disk::{DirLock, Entry, Open, Space, Stat};
+use ottla_host::disk::{DirLock, Entry, Open, Space, Stat, SyncFailureHook};
 use ottla_host::reserves::Shortage;
 use ottla_host::{BoxFuture, Disk, File};
 use std::io;
@@ -81,8 +81,8 @@ impl Disk for Spares {
         self.disk.mount_id(dir)
     }
 
-    fn sync_all(&self, files: Vec<Arc<dyn File>>) -> BoxFuture<'static, Vec<io::Result<()>>> {
-        self.disk.sync_all(files)
+    fn sync_all(&self, files: Vec<Arc<dyn File>>, on_failure: SyncFailureHook) -> BoxFuture<'static, ()> {
+        self.disk.sync_all(files, on_failure)
     }
 
     fn replace(&self, path: &Path, bytes: &[u8], durable: bool) -> io::Result<()> {

@@ -2,12 +2,14 @@
 
 use super::recovery::again;
 use super::world::{NOW, World, append_all, assert_filled, batch, host, name, small};
-use crate::LogConfig;
 use crate::dir::LogDir;
+use crate::dir::boot::LastEnd;
 use crate::dir::names::FileKind;
 use crate::log::{Appended, Log, Opening};
+use crate::{Flush, LogConfig};
 use ottla_host::Disk as _;
-use ottla_sim::{Crash, Fault, SimDisk};
+use ottla_host::disk::Open;
+use ottla_sim::{Crash, Fault, SimDisk, block_on};
 use ottla_wire::ids::Offset;
 use std::io;
 use std::path::Path;
@@ -224,6 +226,20 @@ fn failed_sync_of_a_start_after_a_kill_loses_no_journalled_record() {
         assert_eq!(promised.least, 50);
         assert_filled(&world.open(), 0, promised.least);
     }
+}
+
+#[test]
+fn failed_sync_is_recorded_before_the_other_syncs_of_its_flush_end() {
+    let world = world();
+    let log_dir = world.dir_with_large_journal();
+    let files = vec![world.disk.open(Path::new("/d/file"), Open::Create).unwrap(); 40];
+    world.disk.fail_next(Fault::SyncError, "file", 1);
+    world.disk.crash_at(world.disk.operations() + 30, Crash::Process);
+    let flush = Flush { through: Offset(0), files, dirs: Vec::new(), entries: None };
+    assert!(block_on(log_dir.sync(&mut [flush])).is_err());
+    drop(log_dir);
+    again(&world, Crash::Process);
+    assert_eq!(dir(&world).unwrap().last_end(), LastEnd::SyncFailed);
 }
 
 #[test]
