@@ -11,13 +11,15 @@ use std::fs::{self, OpenOptions};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::UNIX_EPOCH;
 
 /// The disks of this machine. Needs no runtime: tests of synchronous code make one with `RealDisk::new()`.
 #[derive(Debug, Default)]
 pub struct RealDisk {
     pools: SyncPools,
+    /// It is kept, because a failed sync must be recorded with it when no descriptor is free.
+    boot_id: OnceLock<String>,
 }
 
 impl RealDisk {
@@ -104,7 +106,8 @@ impl Disk for RealDisk {
 
     fn boot_id(&self) -> String {
         // Without an id every start counts as a new boot, which is the careful reading.
-        platform::boot_id().unwrap_or_default()
+        let read = || platform::boot_id().ok().map(|id| self.boot_id.get_or_init(|| id));
+        self.boot_id.get().or_else(read).cloned().unwrap_or_default()
     }
 
     fn mount_id(&self, dir: &Path) -> String {

@@ -117,6 +117,8 @@ pub struct LogDir {
     journal_found: JournalEnd,
     replayed: Replayed,
     offline: AtomicBool,
+    /// It is set before the failure is recorded, which may wait for the device.
+    has_failed_sync: AtomicBool,
     is_hung: Watched<bool>,
     /// Called when the directory goes offline.
     on_failure: OnceLock<Box<dyn Fn() + Send + Sync>>,
@@ -176,6 +178,7 @@ impl LogDir {
             checkpoints: OffsetCheckpoints::new([first?, second?, third?, fourth?]),
             spares,
             offline: AtomicBool::new(false),
+            has_failed_sync: AtomicBool::new(false),
             is_hung: Watched::new(false),
             on_failure: OnceLock::new(),
             appends: Appends::default(),
@@ -299,7 +302,7 @@ impl LogDir {
     /// nothing if the directory is offline, or if there is a log that was not closed cleanly by an earlier process and
     /// not opened by this one.
     pub fn mark_clean(&self, broker_epoch: i64) -> io::Result<()> {
-        if self.is_offline() {
+        if self.check_online().is_err() {
             return Ok(());
         }
         if self.has_unchecked()? {

@@ -8,6 +8,7 @@ use ottla_host::reserves::Shortage;
 use ottla_wire::ids::Offset;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -29,7 +30,7 @@ pub struct Flush {
     pub(crate) entries: Option<EntriesSync>,
 }
 
-/// A sync failed. The log directory is offline, and `.ottla-boot` records the failure, because the page cache may mark
+/// A sync failed. The log directory goes offline, and `.ottla-boot` records the failure, because the page cache may mark
 /// lost pages as clean.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("a sync failed; the log directory is offline until what was not synced has been read from the device")]
@@ -50,6 +51,7 @@ impl LogDir {
             }
         };
         self.host().disk.sync_all(files, Arc::new(on_failure)).await;
+        // This reports the failures of these syncs too.
         self.check_online()?;
         let mut dirs: Vec<_> = flushes.iter_mut().flat_map(|flush| std::mem::take(&mut flush.dirs)).collect();
         dirs.sort();
@@ -87,8 +89,15 @@ impl LogDir {
         let files = flush.files.iter().try_for_each(|file| file.sync());
         let done = files.and_then(|()| self.sync_dirs(&flush.dirs));
         done.map_err(|error| self.sync_failed(&error))?;
+        self.check_syncs()?;
         flush.entries.iter().for_each(EntriesSync::done);
         Ok(())
+    }
+
+    /// Syncs one file of a log like [`LogDir::sync_now`].
+    pub(crate) fn sync_file_now(&self, file: Arc<dyn File>) -> io::Result<()> {
+        let flush = Flush { through: Offset(0), files: vec![file], dirs: Vec::new(), entries: None };
+        self.sync_now(&flush).map_err(io::Error::other)
     }
 
     /// Syncs the entries of a directory at once. If no descriptor is free to open it, no fsync has failed, so the log directory
@@ -129,13 +138,22 @@ impl LogDir {
         })
     }
 
-    fn check_online(&self) -> Result<(), SyncFailed> {
-        if self.is_offline() { Err(SyncFailed) } else { Ok(()) }
+    pub(super) fn check_online(&self) -> Result<(), SyncFailed> {
+        if self.is_offline() { Err(SyncFailed) } else { self.check_syncs() }
+    }
+
+    /// Fails if any sync has failed. Of two syncs of a file only one gets the error, so the success of the other proves nothing.
+    pub(super) fn check_syncs(&self) -> Result<(), SyncFailed> {
+        if self.has_failed_sync.load(Ordering::SeqCst) { Err(SyncFailed) } else { Ok(()) }
     }
 
     /// Records in `.ottla-boot` that the page cache cannot be trusted during this boot, and takes the directory
     /// offline.
     pub(crate) fn sync_failed(&self, error: &io::Error) -> SyncFailed {
+        if !self.has_failed_sync.swap(true, Ordering::SeqCst) {
+            // Another thread may take the directory offline first, without this error.
+            tracing::error!(dir = %self.path().display(), %error, "a sync failed");
+        }
         boot::note_sync_failed(self.disk(), self.path());
         self.fail("sync", error);
         SyncFailed

@@ -2,7 +2,6 @@
 
 use super::Log;
 use super::active::Active;
-use crate::Flush;
 use crate::dir::PendingDeletion;
 use crate::dir::checkpoint::{CLEANER, HIGH_WATERMARK, LOG_START, RECOVERY_POINT};
 use crate::dir::journal::Kind;
@@ -156,8 +155,7 @@ impl Log {
         if !loses_bytes {
             return Ok(());
         }
-        let flush = Flush { through: Offset(0), files: vec![file], dirs: Vec::new(), entries: None };
-        self.home().log_dir().sync_now(&flush).map_err(io::Error::other)
+        self.home().log_dir().sync_file_now(file)
     }
 
     /// Publishes the segments in `before` followed by the active segment, and the resulting log end.

@@ -261,7 +261,7 @@ impl Segment {
             let file = home.disk().open(&home.file_path(self.base(), FileKind::TransactionIndex), Open::Write)?;
             file.set_len((kept * SIZE) as u64)?;
             // Sync the file now, because later flushes skip a transaction index without entries.
-            file.sync()?;
+            home.log_dir().sync_file_now(file)?;
             self.aborted_index().count = Some(kept as u32);
         }
         Ok(())

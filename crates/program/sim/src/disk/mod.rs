@@ -357,6 +357,7 @@ impl Disk for SimDisk {
         format!("mount-{}", self.world.lock().mount)
     }
 
+    /// Unlike on a real disk, the syncs end together, and never if the future is dropped.
     fn sync_all(&self, files: Vec<Arc<dyn File>>, on_failure: SyncFailureHook) -> BoxFuture<'static, ()> {
         let under_way: Vec<UnderWay> = files.into_iter().map(|file| self.begin_sync(file)).collect();
         let paths = under_way.iter().filter_map(UnderWay::path);

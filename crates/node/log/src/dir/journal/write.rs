@@ -147,6 +147,7 @@ impl Journal {
             files.into_iter().try_for_each(|file| file.sync())?;
             dir.sync_dirs(&dirs)?;
         }
+        dir.check_syncs().map_err(io::Error::other)?;
         touched.iter().for_each(|touched| touched.file.note_entry_synced());
         self.sections().settle(last);
         Ok(())

@@ -236,7 +236,7 @@ fn failed_sync_is_recorded_before_the_other_syncs_of_its_flush_end() {
     world.disk.fail_next(Fault::SyncError, "file", 1);
     world.disk.crash_at(world.disk.operations() + 30, Crash::Process);
     let flush = Flush { through: Offset(0), files, dirs: Vec::new(), entries: None };
-    assert!(block_on(log_dir.sync(&mut [flush])).is_err());
+    assert!(block_on(log_dir.sync(&mut [flush])).is_err() && world.disk.is_down());
     drop(log_dir);
     again(&world, Crash::Process);
     assert_eq!(dir(&world).unwrap().last_end(), LastEnd::SyncFailed);
